@@ -17,7 +17,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -296,10 +295,6 @@ func TestSerialStartWaitsForMembersThatMayRunOrHaveData(t *testing.T) {
 			_, err := quorum.Start(r.nodes[2], quorum.Config{Expect: 1})
 			stopWith(r, err)
 		},
-		"a sharded service": func(r *rack) {
-			_, err := sharded.Start(r.nodes[2], sharded.Config{Placement: placement.Config{Shards: 4}}, emptyStore{})
-			stopWith(r, err)
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRack(t, 3, hearsay.Config{}, func(r *rack) {
@@ -318,8 +313,3 @@ func TestSerialStartWaitsForMembersThatMayRunOrHaveData(t *testing.T) {
 		})
 	}
 }
-
-type emptyStore struct{}
-
-func (emptyStore) Save(string) ([]byte, error) { return nil, nil }
-func (emptyStore) Load(string, []byte) error   { return nil }

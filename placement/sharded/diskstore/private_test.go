@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -29,8 +31,13 @@ func TestFailedCompactionIsAFindingUntilItSucceeds(t *testing.T) {
 	deleteMost(t, s, values)
 	flush(engineOf(s))
 
-	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
-		_, err := sharded.Start(n, sharded.Config{Placement: placement.Config{Shards: 1, Copies: 1}}, s)
+	config := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Config: config, Main: func(n *sim.Node) error {
+		group, err := quorum.Start(n, quorum.Config{Expect: 1})
+		if err != nil {
+			return err
+		}
+		_, err = sharded.Start(n, sharded.Config{Placement: placement.Config{Shards: 1, Copies: 1, Quorum: group}}, s)
 		return err
 	}})
 	must(t, err)

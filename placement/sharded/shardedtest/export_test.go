@@ -2,7 +2,6 @@ package shardedtest
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -27,40 +26,21 @@ func RunLossy(options Options, d time.Duration, losses ...Loss) (summary Summary
 		})
 		return options.Start(m)
 	}
-	unserved, err := r.simulateLosses(d, losses)
-	summary, verdict := r.history.Check()
-	summary.UnservedKeys = unserved
-	if err = errors.Join(verdict, err); err != nil {
-		err = r.describe(err)
-	}
+	summary, err = r.check(func() {
+		if len(losses) > 0 {
+			r.faults.loseShares(r.referee.owners[r.shardOf(r.Keys[0])][0].member, d, losses[0])
+			losses = losses[1:]
+		}
+	})
 	return summary, stepOuts, err
 }
 
-func (r *run) simulateLosses(d time.Duration, losses []Loss) (unserved int, err error) {
-	if err := r.open(); err != nil {
-		return 0, err
-	}
-	defer r.cluster.Close()
-	defer r.referee.endExcuses()
-	if err := r.cluster.Until(r.referee.isRestored, finalTime); err != nil {
-		return 0, err
-	}
-	r.load.start()
-	for _, loss := range losses {
-		h := r.referee.accounts[r.shardOf(r.Keys[0])].owners[0]
-		r.note("%v loses %+v for %v", h.member.Node, loss, d)
-		r.cluster.SetLink(nil, h.member.Node, sim.Link{Latency: r.link.Latency, Loss: loss.In})
-		r.cluster.SetLink(h.member.Node, nil, sim.Link{Latency: r.link.Latency, Loss: loss.Out})
-		h.badLinksUntil = r.now() + d
-		if err := r.cluster.Run(d); err != nil {
-			return 0, err
-		}
-		r.cluster.Heal()
-		if err := r.cluster.Until(r.referee.isRestored, 2*time.Minute+finalTime); err != nil { // with the longest return delay
-			return 0, err
-		}
-	}
-	return r.load.finish()
+func (f *faults) loseShares(m *Member, d time.Duration, loss Loss) {
+	f.note("%v loses %+v for %v", m.Node, loss, d)
+	f.referee.noteHarm(m.host, disturbed)
+	f.cluster.SetLink(nil, m.Node, sim.Link{Latency: f.link.Latency, Loss: loss.In})
+	f.cluster.SetLink(m.Node, nil, sim.Link{Latency: f.link.Latency, Loss: loss.Out})
+	f.later(d, f.cluster.Heal)
 }
 
 // HistoryOf returns a history with the time of a simulation.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -123,6 +124,7 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 		f.load.burst(key, 2*maxBurst)
 		f.later(f.between(f.link.Latency/2, 5*f.link.Latency), func() {
 			if m := f.drawVictim(key); m != nil {
+				f.referee.noteHarm(m.host, disturbed)
 				draw.One(f.rand, accidents...)(m, d.Round(time.Millisecond))
 			}
 		})
@@ -136,6 +138,7 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 // strikeOwners lets all owners of the target fail at once.
 func (f *faults) strikeOwners() {
 	for _, m := range f.members(func(m *Member) bool { return m.isAwake() && m.owns(f.target) }) {
+		f.referee.noteHarm(m.host, disturbed)
 		draw.One(f.rand, f.crash, f.crash, f.pause, f.cutOff)(m, f.between(2*time.Second, 18*time.Second).Round(time.Millisecond))
 	}
 }
@@ -170,39 +173,60 @@ func (f *faults) crash(m *Member, d time.Duration) {
 	f.note("%v crashes for %v", m.Node, d)
 	m.host.downTime = d
 	m.Node.Crash()
-	f.referee.noteEnd(m, true)
+	f.referee.noteEnd(m)
 }
 
-// replace crashes a member for good, and starts one with a new name and an empty disk.
+// replace crashes a member for good, and starts one with a new name and an empty disk. The quorum outlasts that if it has three
+// voters, and no other one is gone.
 func (f *faults) replace(m *Member, d time.Duration) {
-	if f.mayRetire(m) {
+	if f.size >= 3 && !slices.ContainsFunc(f.hosts, func(h *host) bool { return h.duty != serving }) {
 		f.note("%v will not return", m.Node)
-		m.host.isRetired = true
+		m.host.duty = retired
 		f.later(d, f.add)
 	}
 	f.crash(m, d)
 }
 
-// mayRetire reports whether a member may go for good. Two seed nodes must remain, and those are the members that the run
-// began with.
+// mayRetire reports whether a member may stop for good. Three voters must remain, and two seed nodes, which are the members
+// that the run began with.
 func (f *faults) mayRetire(m *Member) bool {
-	seeds := 0
-	for _, h := range f.hosts[:f.size] {
-		if h != m.host && !h.isRetired {
-			seeds++
-		}
+	staying := func(hosts []*host) int {
+		return len(slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h == m.host || h.duty != serving }))
 	}
-	return seeds >= 2 && !m.host.isRetired
+	return staying(f.hosts) >= max(3, f.fewestMembers()) && staying(f.hosts[:f.size]) >= 2
 }
 
 // restart plans the next process of a member that has ended.
 func (f *faults) restart(m *Member) {
-	if !m.host.isRetired {
+	switch m.host.duty {
+	case serving:
 		f.later(m.host.downTime, func() {
 			f.note("%v starts", m.Node)
 			m.Node.Start()
 		})
+	case retiring:
+		f.later(0, func() { f.discard(m) })
+	case retired:
 	}
+}
+
+// discard deletes the volume of a member that has stopped, once another one says that this is safe. Failing that, it starts
+// the member again.
+func (f *faults) discard(m *Member) {
+	isSafe := false
+	if others := f.members(func(other *Member) bool { return other.isAwake() && !other.isStopping }); len(others) > 0 {
+		n := draw.One(f.rand, others...).Node
+		n.Go(func() { isSafe = hearsay.WaitSafeToDiscard(n.Context(drainTime), n, []string{m.Node.ID()}) == nil })
+	}
+	f.when(func() bool { return isSafe }, drainTime, func() {
+		if isSafe {
+			f.note("the volume of %v is discarded", m.Node)
+			m.host.duty = retired
+		} else {
+			m.host.duty = serving
+			f.restart(m)
+		}
+	})
 }
 
 func (f *faults) pause(m *Member, d time.Duration) {
@@ -237,7 +261,9 @@ func (f *faults) cutOneWay(m *Member, d time.Duration) {
 
 func (f *faults) cutLink(m *Member, d time.Duration) {
 	if others := f.members(func(other *Member) bool { return other != m }); len(others) > 0 {
-		a, b := m.Node, draw.One(f.rand, others...).Node
+		other := draw.One(f.rand, others...)
+		f.referee.noteHarm(other.host, disturbed)
+		a, b := m.Node, other.Node
 		f.note("the link between %v and %v is missing for %v", a, b, d)
 		f.cut(d, func(l link) bool { return l == link{a, b} || l == link{b, a} })
 	}
@@ -247,7 +273,6 @@ func (f *faults) cutLink(m *Member, d time.Duration) {
 func (f *faults) loseDatagrams(m *Member, d time.Duration) {
 	f.note("the links from %v are bad for %v", m.Node, d)
 	f.cluster.SetLink(m.Node, nil, sim.Link{Latency: f.link.Latency, Spread: 200 * time.Millisecond, Loss: 0.15, Duplicate: 0.1})
-	m.host.badLinksUntil = max(m.host.badLinksUntil, f.now()+d)
 	f.later(d, func() { f.cluster.SetLink(m.Node, nil, f.link) })
 }
 
@@ -255,6 +280,9 @@ func (f *faults) loseDatagrams(m *Member, d time.Duration) {
 func (f *faults) partition(m *Member, d time.Duration) {
 	side := draw.Side(f.rand, f.cluster.Nodes(), m.Node, 3)
 	f.note("%v are partitioned for %v", side, d)
+	for _, h := range f.hosts { // either side can be the one without most voters
+		f.referee.noteHarm(h, disturbed)
+	}
 	f.cut(d, func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
 	if f.oneIn(3) {
 		f.soon(func() { f.rollFrom([]*Member{m}) })
@@ -281,6 +309,11 @@ func (f *faults) cut(d time.Duration, isCut func(link) bool) {
 			})
 		}
 	}
+}
+
+// isCut reports whether a member lacks one of its links.
+func (f *faults) isCut(m *Member) bool {
+	return slices.ContainsFunc(f.cluster.Nodes(), func(n *sim.Node) bool { return f.cuts[link{m.Node, n}]+f.cuts[link{n, m.Node}] > 0 })
 }
 
 func (f *faults) slowStore(m *Member, d time.Duration) {
@@ -332,10 +365,10 @@ func (f *faults) change() {
 		}
 	case kind == 1 && f.mayRetire(members[0]):
 		f.retire(members[0])
-		if len(members) > 3 && f.mayRetire(members[1]) && f.oneIn(2) {
+		if len(members) > 3 && f.oneIn(2) {
 			f.retire(members[1])
 		}
-	case kind == 2 && f.mayRetire(members[0]):
+	case kind == 2 && len(members) < maxMembers:
 		f.add()
 		f.soon(func() { f.retire(members[0]) })
 	default:
@@ -353,13 +386,12 @@ func (f *faults) add() {
 func (f *faults) retire(m *Member) {
 	if !m.hasEnded && !m.isStopping && f.mayRetire(m) {
 		f.note("%v stops permanently", m.Node)
-		m.host.isRetired = true
+		m.host.duty = retiring
 		m.stop()
 	}
 }
 
-// rollFrom restarts members one after the other. The next one stops as soon as the new process reaches a majority, as with
-// a readiness check that knows nothing about shards.
+// rollFrom restarts members one after the other. The next one stops as soon as the new process is ready.
 func (f *faults) rollFrom(members []*Member) {
 	if len(members) == 0 {
 		return
@@ -367,8 +399,8 @@ func (f *faults) rollFrom(members []*Member) {
 	m := members[0]
 	f.stop(m)
 	mayGoOn := func() bool {
-		isBack := m.host.member != m && m.host.member.seen.hadContact
-		return isBack || m.host.isRetired
+		isBack := m.host.member != m && m.host.member.isReady()
+		return isBack || m.host.duty == retired
 	}
 	f.when(mayGoOn, 2*drainTime, func() { f.rollFrom(members[1:]) })
 }

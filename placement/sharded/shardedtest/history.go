@@ -167,7 +167,7 @@ type Summary struct {
 	ExcusedKeys int
 	// DeviantKeys is the number of keys that would not be linearizable without their excuses.
 	DeviantKeys int
-	// UnservedKeys is the number of keys that could not be read at the end of Run, for a reason that a finding gave.
+	// UnservedKeys is the number of keys that could not be read after the faults. Run then returns an error.
 	UnservedKeys int
 }
 

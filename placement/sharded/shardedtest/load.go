@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
@@ -73,8 +72,7 @@ func (l *load) drawKey() string { return l.Keys[l.rand.IntN(1+l.rand.IntN(len(l.
 // drawMember returns a member that accepts requests, or nil. It can be paused, or cut off.
 func (l *load) drawMember() *Member {
 	members := l.members(func(m *Member) bool {
-		isReady := l.hasAccidents || m.seen.hadContact // without accidents no operation may fail, so wait until it has joined
-		return isReady && !m.isClosed
+		return !m.isClosed && (l.hasAccidents || m.isStopping || m.isReady()) // without accidents no operation may fail
 	})
 	if len(members) == 0 {
 		return nil
@@ -82,12 +80,12 @@ func (l *load) drawMember() *Member {
 	return draw.One(l.run.rand, members...)
 }
 
-// countWaiting returns the number of clients that wait for a key. A few that wait at members without a majority do not
+// countWaiting returns the number of clients that wait for a key. A few that wait at members that are paused or cut off do not
 // count, so that they cannot stop the load on the others.
 func (l *load) countWaiting(key string) (count int) {
 	l.waiting[key] = slices.DeleteFunc(l.waiting[key], func(a *attempt) bool { return a.isEnded || a.member.hasEnded })
 	for _, a := range l.waiting[key] {
-		if a.member.seen.hasContact {
+		if a.member.isAwake() && !l.faults.isCut(a.member) {
 			count++
 		}
 	}
@@ -116,9 +114,7 @@ func (l *load) send(m *Member, kind Kind, key string) *attempt {
 		})
 		a.isEnded = true
 		m.requests--
-		if a.err == nil {
-			l.referee.noteServed(key, began)
-		} else if l.failure == nil {
+		if a.err != nil && l.failure == nil {
 			l.failure = fmt.Errorf("%v of key %.40q at %v, from %s to %s: %w",
 				kind, key, m.Node, seconds(began), seconds(l.now()), a.err)
 		}
@@ -126,32 +122,13 @@ func (l *load) send(m *Member, kind Kind, key string) *attempt {
 	return a
 }
 
-// finish ends the load, and reads all keys. It returns the number of those that are not served, for a reason that a
-// finding gives.
-func (l *load) finish() (unserved int, err error) {
+// finish ends the load, and reads all keys. It returns those that are not served, with an error.
+func (l *load) finish() (unserved []string, err error) {
 	l.isFinished = true
 	if !l.hasAccidents && l.failure != nil {
-		return 0, fmt.Errorf("an operation has failed, although members only started and stopped as planned: %w", l.failure)
+		return nil, fmt.Errorf("an operation has failed, although members only started and stopped as planned: %w", l.failure)
 	}
-	keys := slices.Clone(l.Keys)
-	for end := l.now() + finalTime; ; {
-		var last error
-		if keys, last, err = l.read(keys); err != nil || len(keys) == 0 {
-			return 0, err
-		}
-		findings := l.findings()
-		if l.referee.explains(findings) {
-			return len(keys), nil
-		}
-		if l.now() > end {
-			return 0, &violation{keys[len(keys)-1],
-				fmt.Sprintf("key %.40q is not served %v after the last fault, and no finding gives a valid reason: %s\nfindings: %q",
-					keys[len(keys)-1], finalTime, strings.TrimSpace(last.Error()), findings)}
-		}
-		if err := l.cluster.Run(5 * time.Second); err != nil {
-			return 0, err
-		}
-	}
+	return l.awaitServed(l.now())
 }
 
 // read reads some keys, and returns those for which that fails, with the error of the last one.
@@ -171,16 +148,4 @@ func (l *load) read(keys []string) (failed []string, last, err error) {
 		}
 	}
 	return failed, last, nil
-}
-
-// findings returns the kinds of the findings of all members.
-func (l *load) findings() (kinds []string) {
-	for _, m := range l.members(anyMember) {
-		findings, _ := m.Node.Findings() // the node runs
-		for _, f := range findings {
-			kinds = append(kinds, f.Kind)
-		}
-	}
-	slices.Sort(kinds)
-	return slices.Compact(kinds)
 }

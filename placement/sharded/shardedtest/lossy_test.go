@@ -22,7 +22,7 @@ func TestLossyHolderLosesNoConfirmedWrite(t *testing.T) {
 		options := shardedtest.Options{Seed: seed, Copies: 2 + int(seed%2), Start: variantOf(seed).start}
 		first := int(seed % uint64(len(losses)-1))
 		s, stepOuts, err := shardedtest.RunLossy(options, 2*time.Minute, losses[first:first+2]...)
-		if err != nil || s.Excused > 0 || s.UnservedKeys > 0 {
+		if err != nil || s.Excused > 0 {
 			t.Errorf("seed %d: %+v: %v", seed, s, err)
 		}
 		sum, allStepOuts = add(sum, s), allStepOuts+stepOuts

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -19,8 +20,8 @@ import (
 type Member struct {
 	// Node is the node of the process.
 	Node *sim.Node
-	// Config is the configuration for Start, with the settings that the seed has drawn. A service without HTTP clears
-	// Service. The verdict does not cover HoldWithoutMajority and Handover.
+	// Config is the configuration for Start, with the quorum that runs on Node, and the settings that the seed has drawn. A
+	// service without HTTP clears Service. The verdict does not cover Handover.
 	Config sharded.Config
 	// Disk keeps its content for the next process of the member. A sharded.DurableStore keeps its data there. It is
 	// never nil.
@@ -34,12 +35,8 @@ type Member struct {
 	// client is the result of Options.Start.
 	client Client
 	// handler is the argument of Handle, or nil.
-	handler http.Handler
-	// generation is the node's generation at the referee's last look. It is kept here because the node forgets it at its end.
-	generation hearsay.Generation
-	// contactAt is when the process first reached a majority, if seen.hadContact.
-	contactAt time.Duration
-	requests  int
+	handler  http.Handler
+	requests int
 	// isDurable is true if the Store outlives the process.
 	isDurable  bool
 	isStopping bool
@@ -47,14 +44,10 @@ type Member struct {
 	isClosed bool
 	// isDrained is true if Drain has returned nil.
 	isDrained bool
-	// isLeaving is true once the member announces its leave.
-	isLeaving bool
-	// stopsWithAll is true if all other members were stopping too during its planned stop, so that none could take its data.
-	stopsWithAll bool
 	// hasEnded is true once the referee, which watches all members (referee.go), has noted the end of the process.
 	hasEnded bool
-	// seen is what the process knew at the referee's last look.
-	seen outlook
+	// seenTable is its table at the referee's last look.
+	seenTable *placement.Table
 }
 
 // Start is sharded.Start with Node and Config. It makes the store slow or lets it fail at times, and watches the service.
@@ -109,7 +102,7 @@ const drainTime = 30 * time.Second
 
 func (m *Member) stop() {
 	m.isStopping = true
-	m.run.referee.noteStop()
+	m.run.referee.noteStop(m)
 	n := m.Node
 	n.Go(func() {
 		err := n.Drain(n.Context(drainTime))
@@ -117,18 +110,33 @@ func (m *Member) stop() {
 		m.isClosed = true
 		if err != nil {
 			m.run.note("%v stops after an error of Drain: %v", n, err)
-		} else {
-			m.run.referee.noteDrain(m)
 		}
 		n.Handle(nil)
 		_ = n.Await(n.Context(drainTime), func() bool { return m.requests == 0 }) // requests that take longer get no response
-		m.isLeaving = true
-		if !m.isDrained {
-			m.run.referee.noteFailure(m, "leaves without a Drain")
-		}
-		_ = n.LeaveAndWait(context.Background()) // the referee goes by the result of Drain
+		_ = n.LeaveAndWait(context.Background())                                  // the referee goes by the result of Drain
 	})
 }
+
+// acceptLoss lets the shards that wait at this member go on without their data.
+func (m *Member) acceptLoss() {
+	n := m.Node
+	method := path.Join("sharded", m.Config.Placement.Name, "begin")
+	n.Go(func() { _, _ = n.Call(n.Context(patience), method, nil, n.ID()) }) // the operator repeats it while a shard waits
+}
+
+// findings returns the kinds of the member's findings.
+func (m *Member) findings() (kinds []string) {
+	findings, _ := m.Node.Findings() // the node runs
+	for _, f := range findings {
+		kinds = append(kinds, f.Kind)
+	}
+	return kinds
+}
+
+func (m *Member) isCache() bool { return !m.Config.WaitForData && !m.isDurable }
+
+// isReady is the readiness check of a deployment.
+func (m *Member) isReady() bool { return m.isAwake() && hearsay.Ready(m.Node) == nil }
 
 func (m *Member) table() *placement.Table { return m.service.Shards().Table() }
 

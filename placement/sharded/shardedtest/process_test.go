@@ -33,6 +33,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -110,7 +111,7 @@ func TestRealProcessesAreLinearizable(t *testing.T) {
 	}
 }
 
-// settings configure a member. A durable one waits for its data.
+// settings configure a member.
 type settings struct {
 	ID, Folder                 string
 	Seeds                      []string
@@ -123,9 +124,6 @@ type news struct {
 	// Owners has the members of a new table, if it is settled. Epoch is that of the table.
 	Owners []string
 	Epoch  uint64
-	// Dead is a member that it shows as dead, and Missing has shards that it has begun without their data.
-	Dead    string
-	Missing []int
 }
 
 func (n news) print() { _ = json.NewEncoder(os.Stdout).Encode(n) } // the test has perhaps ended
@@ -153,30 +151,13 @@ func (s settings) serve() error {
 	server := &http.Server{Handler: handler}
 	go server.Serve(listener) // until Shutdown
 	news{Gossip: node.LocalAddr().String(), HTTP: listener.Addr().String()}.print()
-	go printTables(node, service.Shards())
-	for view := range node.Views(ctx) {
-		for m := range view.Gone() {
-			if m.Status == hearsay.StatusDead {
-				news{Dead: m.ID}.print()
-			}
-		}
-	}
+	go printTables(service.Shards())
+	<-ctx.Done()
 	ctx = context.Background()
 	return errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.Leave(ctx))
 }
 
-// printTables begins when the member has a full vote. Until then, the cluster has not recovered from its restart: the failure
-// of another member would leave no majority.
-func printTables(node *hearsay.Node, shards *placement.Shards) {
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for since := time.Now(); ; <-ticker.C {
-		if contact := node.Contact(); !contact.Majority {
-			since = time.Now()
-		} else if time.Since(since) > 2*contact.Lag { // once for the vote, and once until the others know of it
-			break
-		}
-	}
+func printTables(shards *placement.Shards) {
 	for table := range shards.Tables(context.Background()) {
 		n := news{Epoch: table.Epoch()}
 		if table.Settled() {
@@ -191,7 +172,7 @@ func printTables(node *hearsay.Node, shards *placement.Shards) {
 func (s settings) nodeConfig(web net.Addr) hearsay.Config {
 	listen := netip.MustParseAddrPort("127.0.0.1:0")
 	config := hearsay.Config{
-		NodeID: s.ID, Cluster: clusterName, Seeds: s.Seeds, Services: map[string]string{"http": web.String()},
+		NodeID: s.ID, Cluster: clusterName, DataDir: filepath.Join(s.Folder, s.ID), Seeds: s.Seeds, Services: map[string]string{"http": web.String()},
 		ProbeInterval: 500 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Transport: udp.Config{Listen: listen, KeyFile: filepath.Join(s.Folder, "keys")},
 	}
@@ -203,11 +184,15 @@ func (s settings) nodeConfig(web net.Addr) hearsay.Config {
 }
 
 func (s settings) startService(node *hearsay.Node) (*sharded.Service, http.Handler, error) {
+	group, err := quorum.Start(node, quorum.Config{Expect: len(processIDs)})
+	if err != nil {
+		return nil, nil, err
+	}
 	data := &texts{files: map[string][]byte{}}
 	store := sharded.Store(data)
 	config := sharded.Config{
-		Placement: placement.Config{Shards: processShards, Copies: 2}, Service: "http",
-		WaitForData: s.IsDurable, OnMissingData: func(shards []int) { news{Missing: shards}.print() },
+		Placement: placement.Config{Shards: processShards, Copies: 3, Quorum: group}, Service: "http",
+		WaitForData: true,
 	}
 	if s.IsDurable {
 		store = durableTexts{data}
@@ -280,11 +265,6 @@ type processes struct {
 
 	mu      sync.Mutex
 	members map[string]*child
-	// victim is the member of the last fault. strayDeathAt is the time of the fault before the first death of another
-	// member, which a busy machine can cause, or 0.
-	victim                string
-	faultAt, strayDeathAt time.Duration
-	missing               []int
 }
 
 // child is a member, with its latest addresses and table.
@@ -365,10 +345,7 @@ func (c *processes) follow(p *child) {
 			p.Gossip, p.HTTP = n.Gossip, n.HTTP
 		case n.Epoch != 0:
 			p.Epoch, p.Owners = n.Epoch, n.Owners
-		case n.Dead != "" && n.Dead != c.victim && c.strayDeathAt == 0:
-			c.strayDeathAt = max(c.faultAt, 1)
 		}
-		c.missing = append(c.missing, n.Missing...)
 		c.mu.Unlock()
 	}
 	_ = p.Wait() // most are killed
@@ -380,8 +357,7 @@ func (c *processes) signal(id string, signal syscall.Signal) *child {
 	defer c.mu.Unlock()
 	p := c.members[id]
 	if p != nil {
-		c.victim, c.faultAt = id, c.history.Now()
-		c.t.Logf("%.3fs %s: %v", c.faultAt.Seconds(), id, signal)
+		c.t.Logf("%.3fs %s: %v", c.history.Now().Seconds(), id, signal)
 		if err := p.Signal(signal); err != nil {
 			c.t.Errorf("%s: %v", id, err)
 		}
@@ -465,19 +441,11 @@ func (c *processes) do(ctx context.Context, id string, kind shardedtest.Kind, ke
 	})
 }
 
-// finish reads all keys, and judges the history. A shard is excused only if it was reported, and a member has died that
-// the test had not touched.
+// finish reads all keys, and judges the history.
 func (c *processes) finish() {
 	c.stopLoad()
 	for _, key := range processKeys {
 		testenv.Eventually(c.t, fmt.Sprintf("a read of %q", key), func() bool { return c.do(testenv.Context(c.t), "n0", shardedtest.Read, key) == nil })
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, key := range processKeys {
-		if c.strayDeathAt > 0 && !c.IsDurable && slices.Contains(c.missing, placement.ShardOf([]byte(key), processShards)) {
-			c.history.Excuse(key, c.strayDeathAt, c.history.Now())
-		}
 	}
 	summary, err := c.history.Check()
 	if c.t.Logf("%+v", summary); err != nil {

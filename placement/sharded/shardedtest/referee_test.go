@@ -21,8 +21,8 @@ type scene struct {
 	t *testing.T
 }
 
-func newScene(t *testing.T) scene {
-	r := &run{size: 5, shards: 1, hasAccidents: true, Options: Options{Seed: testenv.Seed(0), Copies: 2, Keys: []string{"k"}}}
+func newScene(t *testing.T, isCache bool) scene {
+	r := &run{size: 5, shards: 1, isCache: isCache, hasAccidents: true, Options: Options{Seed: testenv.Seed(0), Copies: 2, Keys: []string{"k"}}}
 	r.Start = func(m *Member) (Client, error) {
 		_, err := m.Start(emptyStore{})
 		return func(context.Context, Operation) (string, error) { return "", nil }, err
@@ -35,65 +35,65 @@ func newScene(t *testing.T) scene {
 	}
 	t.Cleanup(r.cluster.Close)
 	s := scene{r, t}
-	s.until(r.referee.isRestored)
+	s.restore()
 	return s
 }
 
-func (s scene) until(condition func() bool) {
+func (s scene) restore() {
 	s.t.Helper()
-	if err := s.cluster.Until(condition, finalTime); err != nil {
+	if _, err := s.recover(); err != nil {
 		s.t.Fatal(s.describe(err))
 	}
 }
 
-func (s scene) owner(i int) *Member { return s.referee.accounts[0].owners[i].member }
+func (s scene) owner(i int) *Member { return s.referee.owners[0][i].member }
 
 func (s scene) other() *Member {
 	return s.members(func(m *Member) bool { return m != s.owner(0) && m != s.owner(1) })[0]
 }
 
-// report lets a member that is no owner report missing data.
-func (s scene) report() { s.referee.noteReport(s.other(), []int{0}) }
-
-func TestExcuseNeedsFailuresOfAllCopiesAndReport(t *testing.T) {
-	crash := func(s scene, members ...*Member) {
-		for _, m := range members {
-			s.faults.crash(m, time.Hour)
-		}
+func (s scene) crash(members ...*Member) {
+	for _, m := range members {
+		s.faults.crash(m, time.Hour)
 	}
+}
+
+func (s scene) accept() { s.referee.acceptedAt = s.now() }
+
+func TestReportOfMissingDataIsExcusedOrFails(t *testing.T) {
+	disturb := func(s scene, i int) { s.referee.noteHarm(s.owner(i).host, disturbed) }
 	for _, c := range []struct {
-		name      string
-		play      func(scene)
-		isExcused bool
+		name               string
+		play               func(scene)
+		isCache, isExcused bool
 	}{
-		{"both owners crash, with a report", func(s scene) { crash(s, s.owner(0), s.owner(1)); s.report() }, true},
-		{"both owners crash, without a report", func(s scene) { crash(s, s.owner(0), s.owner(1)) }, false},
-		{"a report alone", scene.report, false},
-		{"one owner and another member crash", func(s scene) { crash(s, s.owner(0), s.other()); s.report() }, false},
-		{"one owner crashes, and the other refuses a key", func(s scene) {
-			s.referee.noteRefusal(s.owner(1), "k")
-			crash(s, s.owner(0))
-			s.report()
-		}, true},
-		{"the second owner crashes after the recovery", func(s scene) {
+		{"no fault", scene.accept, true, false},
+		{"both owners of a cache are disturbed", func(s scene) { disturb(s, 0); disturb(s, 1) }, true, true},
+		{"one owner of a cache and another member crash", func(s scene) { s.crash(s.owner(0), s.other()) }, true, false},
+		{"the second owner of a cache crashes after the recovery", func(s scene) {
 			second := s.owner(1)
-			crash(s, s.owner(0))
-			s.until(s.referee.isRestored)
-			crash(s, second)
-			s.report()
-		}, false},
-		{"an owner that is cut off declares the other one dead", func(s scene) {
-			first, second := s.owner(0), s.owner(1)
-			s.faults.cutOff(first, time.Hour)
-			s.until(func() bool { m, _ := first.Node.View().Get(second.Node.ID()); return !m.Status.Live() })
-			s.referee.noteReport(second, []int{0})
-		}, false},
+			s.crash(s.owner(0))
+			s.restore()
+			s.crash(second)
+		}, true, false},
+		{"both owners crash", func(s scene) { s.crash(s.owner(0), s.owner(1)) }, false, false},
+		{"both owners crash, and the loss is accepted", func(s scene) { s.crash(s.owner(0), s.owner(1)); s.accept() }, false, true},
+		{"one owner crashes while the other is disturbed", func(s scene) { disturb(s, 1); s.crash(s.owner(0)); s.accept() }, false, true},
+		{"no Store is destroyed", func(s scene) { disturb(s, 0); disturb(s, 1); s.accept() }, false, false},
+		{"all members stop", func(s scene) {
+			for _, m := range s.members(anyMember) {
+				s.faults.stop(m)
+			}
+		}, false, true},
 	} {
-		s := newScene(t)
+		s := newScene(t, c.isCache)
 		c.play(s)
-		s.referee.endExcuses()
-		if got := len(s.history.excuses["k"]) > 0; got != c.isExcused {
-			t.Errorf("%s: excused is %t: %v", c.name, got, s.describe(nil))
+		if len(s.history.excuses) > 0 {
+			t.Errorf("%s: excused without a report", c.name)
+		}
+		s.referee.noteReport(s.other(), []int{0})
+		if got := len(s.history.excuses["k"]) > 0; got != c.isExcused || got != (s.referee.falseReport == nil) {
+			t.Errorf("%s: excused is %t: %v", c.name, got, s.describe(s.referee.falseReport))
 		}
 	}
 }

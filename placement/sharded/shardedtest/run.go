@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -56,10 +57,9 @@ type run struct {
 	// link is the network between members or, if there are zones, between zones.
 	link sim.Link
 	// zones is the number of zones, or 0.
-	zones       int
-	waitForData bool
-	// hasStateFile is true if the nodes remember their members over a restart.
-	hasStateFile bool
+	zones int
+	// isCache is true if shards go on without missing data.
+	isCache bool
 	// hasAccidents is false if members only start and stop as planned.
 	hasAccidents bool
 
@@ -78,19 +78,23 @@ type run struct {
 type host struct {
 	// member is the latest process.
 	member *Member
-	// addedAt is when the first process started.
-	addedAt time.Duration
 	// disk is Member.Disk of all its processes.
 	disk map[string][]byte
 	// storeFault is the latest fault of its Store, which may be over.
 	storeFault storeFault
-	// badLinksUntil is when its links stop losing datagrams.
-	badLinksUntil time.Duration
 	// downTime is the time between the end of the present process and the start of the next.
 	downTime time.Duration
-	// isRetired is true if there will be no next process.
-	isRetired bool
+	duty     duty
 }
+
+// duty says whether a host gets a next process.
+type duty int
+
+const (
+	serving  duty = iota // it does
+	retiring             // only if the others turn out to need its volume
+	retired              // it does not, and its disk is gone
+)
 
 // timelineEntry is a line of the timeline.
 type timelineEntry struct {
@@ -109,9 +113,14 @@ func Run(options Options) (Summary, error) {
 		return Summary{}, errors.New("shardedtest: Options.Start is nil: set it to a function that starts the service")
 	}
 	r := newRun(options)
-	unserved, err := r.simulate()
+	return r.check(r.faults.beginRound)
+}
+
+// check runs the simulation with the rounds that a function plans, and judges the history.
+func (r *run) check(beginRound func()) (Summary, error) {
+	unserved, err := r.simulate(beginRound)
 	summary, verdict := r.history.Check()
-	summary.UnservedKeys = unserved
+	summary.UnservedKeys = len(unserved)
 	if err = errors.Join(verdict, err); err != nil {
 		return summary, r.describe(err)
 	}
@@ -126,17 +135,19 @@ func newRun(options Options) *run {
 	if len(r.Keys) == 0 {
 		r.Keys = oddKeys
 	}
-	r.size = draw.One(r.rand, 2, 3, 3, 3, 4, 4, 5, 5, 6)
+	r.size = max(draw.One(r.rand, 2, 3, 3, 3, 4, 4, 5, 5, 6), r.fewestMembers())
 	r.shards = draw.One(r.rand, 1, 2, 4, 4, 8, 8, 16)
 	latency := r.between(time.Millisecond, 100*time.Millisecond)
 	r.link = sim.Link{Latency: latency, Spread: latency / draw.One[time.Duration](r.rand, 1, 4, 10)}
-	r.waitForData = r.oneIn(3)
-	r.hasStateFile = r.oneIn(2)
+	r.isCache = r.oneIn(3)
 	r.hasAccidents = !r.oneIn(10)
 	r.drawZones()
 	r.prepare()
 	return r
 }
+
+// fewestMembers is the size of the smallest cluster that confirms writes during a restart: half of the replicas must run.
+func (r *run) fewestMembers() int { return (r.Copies+1)/2 + 1 }
 
 // drawZones puts the members of one run in four into zones, with a round trip of up to 250 ms between them.
 func (r *run) drawZones() {
@@ -148,15 +159,9 @@ func (r *run) drawZones() {
 }
 
 // prepare creates the parts of a run with its settings.
-func (r *run) prepare() { r.referee, r.load, r.faults = newReferee(r), newLoad(r), newFaults(r) }
+func (r *run) prepare() { r.referee, r.load, r.faults = &referee{run: r}, newLoad(r), newFaults(r) }
 
-const (
-	rounds = 3
-	// recoveryTime is how long the cluster gets to recover from a round. If it has not, no further round begins.
-	recoveryTime = 20 * time.Second
-	// finalTime is the time after which each key must be served.
-	finalTime = 90 * time.Second
-)
+const rounds = 3
 
 func (r *run) open() (err error) {
 	options := sim.Options{
@@ -168,64 +173,58 @@ func (r *run) open() (err error) {
 	}
 	if r.cluster, err = sim.New(options); err == nil {
 		r.history.clock = r.cluster.Now
-		r.cluster.Always("one holder", r.referee.look)
+		r.cluster.Always("one holder, with the data", r.referee.look)
 	}
 	return err
 }
 
-// simulate runs the load and the rounds of faults, and returns the number of keys that are not served in the end.
-func (r *run) simulate() (unserved int, err error) {
+// simulate runs the load and the rounds of faults. If the service does not recover from one, it returns the keys that are not served.
+func (r *run) simulate(beginRound func()) (unserved []string, err error) {
 	if err := r.open(); err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer r.cluster.Close()
-	defer r.referee.endExcuses()
-	if err := r.cluster.Until(r.referee.isSettled, finalTime); err != nil {
-		return 0, err
+	if err := r.awaitRestored(restoringTime); err != nil {
+		return nil, err
 	}
+	r.referee.beginRound()
 	r.load.start()
-	for round := 0; ; round++ {
-		if err := r.await(r.referee.isRestored, recoveryTime); err != nil {
-			return 0, err
+	for range rounds {
+		if err := r.cluster.Run(2 * time.Second); err != nil {
+			return nil, err
 		}
-		if round == rounds || !r.referee.isRestored() {
-			break
-		}
-		r.faults.beginRound()
+		beginRound()
 		if err := r.cluster.Until(r.faults.areOver, time.Hour); err != nil {
-			return 0, err
+			return nil, err
+		}
+		if unserved, err := r.recover(); err != nil {
+			return unserved, err
 		}
 	}
 	return r.load.finish()
 }
 
-// await lets time pass until a condition holds, or for a limit.
-func (r *run) await(condition func() bool, limit time.Duration) error {
-	end := r.cluster.Now() + limit
-	r.cluster.At(end, func() {}) // an event at the limit, so that the condition is evaluated then
-	return r.cluster.Until(func() bool { return condition() || r.cluster.Now() >= end }, 2*limit)
-}
-
 func (r *run) nodeConfig(node int) hearsay.Config {
-	config := hearsay.Config{Services: map[string]string{"http": ":80"}}
+	config := hearsay.Config{DataDir: "data", Services: map[string]string{"http": ":80"}}
 	if r.zones > 0 {
 		config.Zone = fmt.Sprint("z", node%r.zones)
-	}
-	if r.hasStateFile {
-		config.StateFile = "state"
 	}
 	return config
 }
 
 // start is the Main of each process.
-func (r *run) start(n *sim.Node) (err error) {
+func (r *run) start(n *sim.Node) error {
 	for n.Index() >= len(r.hosts) {
-		r.hosts = append(r.hosts, &host{addedAt: r.now(), disk: map[string][]byte{}})
+		r.hosts = append(r.hosts, &host{disk: map[string][]byte{}})
+	}
+	group, err := quorum.Start(n, quorum.Config{Expect: r.size})
+	if err != nil {
+		return err
 	}
 	h := r.hosts[n.Index()]
 	m := &Member{Node: n, Disk: h.disk, run: r, host: h, Config: sharded.Config{
-		Placement: placement.Config{Shards: r.shards, Copies: r.Copies}, Service: "http", Client: n.Client(),
-		WaitForData: r.waitForData,
+		Placement: placement.Config{Shards: r.shards, Copies: r.Copies, Quorum: group}, Service: "http", Client: n.Client(),
+		WaitForData: !r.isCache,
 	}}
 	h.member = m
 	h.downTime = time.Second
@@ -279,10 +278,13 @@ func (r *run) log(line string) {
 
 // describe adds the settings and the timeline to an error.
 func (r *run) describe(err error) error {
-	isDurable := len(r.hosts) > 0 && r.hosts[0].member.isDurable
+	var isCache, isDurable bool
+	if len(r.hosts) > 0 {
+		isCache, isDurable = r.hosts[0].member.isCache(), r.hosts[0].member.isDurable
+	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "%d members, %d zones, %d shards, %d copies, latency %v, WaitForData %t, durable %t, state file %t",
-		r.size, max(r.zones, 1), r.shards, r.Copies, r.link.Latency.Round(time.Millisecond), r.waitForData, isDurable, r.hasStateFile)
+	fmt.Fprintf(&text, "%d members, %d zones, %d shards, %d copies, latency %v, cache %t, durable %t",
+		r.size, max(r.zones, 1), r.shards, r.Copies, r.link.Latency.Round(time.Millisecond), isCache, isDurable)
 	shard := allShards
 	if v, ok := errors.AsType[*violation](err); ok {
 		shard = r.shardOf(v.key)

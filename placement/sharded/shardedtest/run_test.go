@@ -55,6 +55,5 @@ func add(a, b shardedtest.Summary) shardedtest.Summary {
 	return shardedtest.Summary{
 		Operations: a.Operations + b.Operations, Confirmed: a.Confirmed + b.Confirmed, Excused: a.Excused + b.Excused,
 		Keys: a.Keys + b.Keys, ExcusedKeys: a.ExcusedKeys + b.ExcusedKeys, DeviantKeys: a.DeviantKeys + b.DeviantKeys,
-		UnservedKeys: a.UnservedKeys + b.UnservedKeys,
 	}
 }

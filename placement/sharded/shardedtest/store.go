@@ -46,13 +46,12 @@ func (s faultyStore) Load(key string, saved []byte) error {
 	return s.inner.Load(key, saved)
 }
 
-// disturb applies the present fault to a call. It tells the referee of an error, because the key then has one replica fewer.
+// disturb applies the present fault to a call.
 func (s faultyStore) disturb(key string, isWrite bool) error {
 	fault := s.delay()
 	if fault.refuses == nil || !fault.refuses(key, isWrite) {
 		return nil
 	}
-	s.member.run.referee.noteRefusal(s.member, key)
 	return errStore
 }
 
@@ -89,9 +88,6 @@ func (d faultyDisk) Notes() (map[string][]byte, error) { return d.disk.Notes() }
 func (d faultyDisk) SetNote(name string, note []byte) error {
 	fault := d.delay()
 	if fault.refusesNotes && d.member.run.oneIn(2) {
-		for _, key := range d.member.run.Keys { // only the service knows which one the note concerns
-			d.member.run.referee.noteRefusal(d.member, key)
-		}
 		return errStore
 	}
 	return d.disk.SetNote(name, note)
