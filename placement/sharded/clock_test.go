@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -205,7 +204,7 @@ func TestMembersWithoutTheServiceOutvoteAClock(t *testing.T) {
 func TestKeyWithoutANoteGetsItsWholeLifetime(t *testing.T) {
 	testenv.Slow(t)
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
-		c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: lifetimeInValue}, plain, placement.StageQuorum)
+		c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: lifetimeInValue}, plain)
 		holder := c.member("", true)
 		c.disks[holder.ID()].store["a"] = []byte("1m")
 		holder.ShiftClock(shift)
@@ -219,7 +218,7 @@ func TestKeyWithoutANoteGetsItsWholeLifetime(t *testing.T) {
 
 // A crash between the data of a new key and its note leaves such a key, too.
 func TestKeyWithoutANoteKeepsItsLifetimeAtAHandover(t *testing.T) {
-	c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: lifetimeInValue}, plain, placement.StageQuorum)
+	c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: lifetimeInValue}, plain)
 	for _, n := range c.hosts {
 		c.disks[n.ID()].store["a"] = []byte("2m")
 	}

@@ -131,17 +131,8 @@ func simulate(t *testing.T, s setup) *cluster {
 	return c
 }
 
-// onGossipLease has the tests that do not run with a quorum yet.
-var onGossipLease = strings.Fields(`TestMissingLinkStopsNoRead TestRefusedRequestKeepsTheKeyOfAMemberThatIsAway
-	TestExplicitHandoverEndsAndSaysSo TestChangesDoNotWaitForANewCopy TestDurableMemberWaitsForTheOnlyOtherOne
-	TestDeletionsAreForgottenAlsoIfAMemberNeverReturns TestChangeWithoutItsNoteIsNotConfirmed TestQuietClusterSendsNothingMore
-	TestEmptyMemberWaitsForThoseThatReadTheirDisks TestServiceIsNotNewWhileTheViewIsPending TestDurableStoreSurvivesARestartOfAll`)
-
 // startQuorum starts the part of a node in the quorum.
 func (c *cluster) startQuorum(n *sim.Node) (err error) {
-	if test, _, _ := strings.Cut(c.t.Name(), "/"); slices.Contains(onGossipLease, test) {
-		return nil
-	}
 	config := quorum.Config{Expect: c.candidates, Dir: c.dir}
 	if n.ID() == clientID && c.candidates == 0 {
 		config.Expect = 1
@@ -162,9 +153,6 @@ func (c *cluster) start(n *sim.Node) error {
 	config := Config{
 		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Quorum: c.groups[n.ID()]}, Service: "http", Client: n.Client(),
 		Logger: slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
-	}
-	if test, _, _ := strings.Cut(c.t.Name(), "/"); slices.Contains(onGossipLease, test) {
-		config.Placement.Quorum = nil
 	}
 	setWaiting(&config, false)
 	if c.configure != nil {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -15,7 +14,7 @@ const distantRoundTrip = 300 * time.Millisecond
 
 // deployFarApart returns four members that are far from each other, but near the client.
 func deployFarApart(t *testing.T, kind storeKind) *deployment {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4}, kind, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4}, kind)
 	for _, from := range d.hosts {
 		for _, to := range d.hosts {
 			if from != to {

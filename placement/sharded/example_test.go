@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -52,12 +53,12 @@ func (n *notes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func nameOf(r *http.Request) string { return r.PathValue("name") }
 
-// serveNotes runs the service on a node until stop is called. client sends the requests to other members, and may
+// serveNotes runs the service on a node until the result is called. client sends the requests to other members, and may
 // be nil.
-func serveNotes(node *hearsay.Node, listener net.Listener, client *http.Client) (stop func(context.Context) error, err error) {
+func serveNotes(node *hearsay.Node, group *quorum.Group, listener net.Listener, client *http.Client) (func(context.Context) error, error) {
 	store := &notes{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http", Client: client,
+		Placement: placement.Config{Shards: 64, Copies: 2, Quorum: group}, Service: "http", Client: client,
 	}, store)
 	if err != nil {
 		return nil, err
@@ -86,7 +87,11 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	stop, err := serveNotes(node, listener, nil)
+	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+	if err != nil {
+		log.Fatal(err)
+	}
+	stop, err := serveNotes(node, group, listener, nil)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -15,10 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
@@ -161,12 +163,16 @@ func TestRecordedNotesOpen(t *testing.T) {
 	} {
 		data.notes[name], _ = hex.DecodeString(text)
 	}
-	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Config: func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	s, err := newService(c.Nodes()[0], Config{Placement: placement.Config{Shards: 2}}, data, nil)
+	group, err := quorum.Start(c.Nodes()[0], quorum.Config{Expect: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := newService(c.Nodes()[0], Config{Placement: placement.Config{Shards: 2, Quorum: group}}, data, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +185,8 @@ func TestRecordedNotesOpen(t *testing.T) {
 	if missing := s.absences.missingMembers(); advert.Store != 7 || !bytes.Equal(advert.Copies, []byte{3}) || !slices.Equal(missing, []string{"n9"}) {
 		t.Errorf("the member has the store %d and the copies %b, and misses %q", advert.Store, advert.Copies, missing)
 	}
-	if written := s.disk.memberNote(advert); !bytes.Equal(written, data.notes["member"]) {
+	const hasPast = "\x48\x01" // the data is from before the quorum
+	if written := s.disk.memberNote(advert); string(written) != string(data.notes["member"])+hasPast {
 		t.Errorf("the member would write the note %x, and has read %x", written, data.notes["member"])
 	}
 }

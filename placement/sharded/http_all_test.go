@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -173,11 +174,15 @@ func listDuring(t *testing.T, seed uint64, fault func(*sim.Cluster, *sim.Node), 
 	c, err := sim.New(sim.Options{
 		Nodes: 3, Seed: seed, Link: sim.Link{Latency: 5 * time.Millisecond},
 		Config: func(int) hearsay.Config {
-			return hearsay.Config{Services: map[string]string{"http": ":80"}, StateFile: "state"}
+			return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
 		},
 		Main: func(n *sim.Node) error {
 			data := store{}
-			s, err := Start(n, Config{Placement: placement.Config{Shards: 16, Copies: 2}, Service: "http", Client: n.Client()}, data)
+			group, err := quorum.Start(n, quorum.Config{Expect: 3})
+			if err != nil {
+				return err
+			}
+			s, err := Start(n, Config{Placement: placement.Config{Shards: 16, Copies: 2, Quorum: group}, Service: "http", Client: n.Client()}, data)
 			if err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -54,7 +55,11 @@ func TestStartRefusesAClientWithSocketsOnASimulatedNode(t *testing.T) {
 	}
 	defer c.Close()
 	n := c.Node("n0")
-	config := Config{Placement: placement.Config{Shards: 1}, Service: "http"}
+	group, err := quorum.Start(n, quorum.Config{Expect: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := Config{Placement: placement.Config{Shards: 1, Quorum: group}, Service: "http"}
 	for _, config.Client = range []*http.Client{nil, {}, {Transport: &http.Transport{}}} {
 		if _, err := Start(n, config, store{}); err == nil || !strings.Contains(err.Error(), "sim.Node.Client") {
 			t.Errorf("with the client %+v: %v", config.Client, err)

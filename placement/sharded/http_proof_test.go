@@ -138,8 +138,13 @@ func TestStrangerAtTheAddressOfACrashedMemberCountsForNothing(t *testing.T) {
 					}
 					c.expect(http.StatusOK, c.send(http.MethodPut, roles[2], "/keys/a", "new"))
 					// The change is confirmed only when the stranger no longer has a part in it.
-					if owners := roles[1-crashed].service.shards.Owners([]byte("a")); owners[crashed] == gone.ID() || roles[1-crashed].store.text("a") != "new" {
-						t.Errorf("the change is confirmed with the owners %v and the value %q", owners, roles[1-crashed].store.text("a"))
+					sh := roles[1-crashed].service.shardOf("a")
+					sh.mu.Lock()
+					f := sh.tenure.follower(gone.ID())
+					isInSync := f != nil && f.isAwaited()
+					sh.mu.Unlock()
+					if value := roles[1-crashed].store.text("a"); isInSync || value != "new" {
+						t.Errorf("the change is confirmed with the value %q; the stranger is in sync: %v", value, isInSync)
 					}
 					for _, m := range strangers.all {
 						if len(m.store.keys()) > 0 || m.handled.Load() > 0 {

@@ -29,7 +29,12 @@ func TestSimulatedKeyedCallIsAlikeWhereverTheKeyIs(t *testing.T) {
 	services, holders := map[string]*sharded.Service{}, map[string]bool{}
 	var seen []hearsay.CallInfo
 	c, err := sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) (err error) {
-		if services[n.ID()], err = sharded.Start(n, sharded.Config{Placement: placement.Config{Shards: 16}}, emptyStore{}); err != nil {
+		group, err := quorum.Start(n, quorum.Config{Expect: 3})
+		if err != nil {
+			return err
+		}
+		config := sharded.Config{Placement: placement.Config{Shards: 16, Copies: 1, Quorum: group}}
+		if services[n.ID()], err = sharded.Start(n, config, emptyStore{}); err != nil {
 			return err
 		}
 		err = hearsay.Intercept(n, func(ctx context.Context, call hearsay.CallInfo, next func(context.Context) error) error {

@@ -23,6 +23,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -120,7 +121,12 @@ func startHeapMember(t *testing.T, id string, shards int, seeds ...string) *heap
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = m.node.Close(), listener.Close() })
-	m.service, err = sharded.Start(m.node, sharded.Config{Placement: placement.Config{Shards: shards, Copies: 2}, Service: "http", Timeout: testenv.Hung}, m)
+	group, err := quorum.Start(m.node, quorum.Config{Expect: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := sharded.Config{Placement: placement.Config{Shards: shards, Copies: 2, Quorum: group}, Service: "http", Timeout: testenv.Hung}
+	m.service, err = sharded.Start(m.node, config, m)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -48,7 +49,11 @@ func startNotes(t *testing.T, network *memnet.Network, id string, seeds ...strin
 		_, _ = m.Close(), listener.Close()
 		m.client.CloseIdleConnections()
 	})
-	if m.stop, err = serveNotes(m.Node, listener, m.client); err != nil {
+	group, err := quorum.Start(m.Node, quorum.Config{Expect: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m.stop, err = serveNotes(m.Node, group, listener, m.client); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -90,6 +95,7 @@ func TestNoteOfTheExampleOutlivesItsMember(t *testing.T) {
 		want := hearsay.Report{ // an alert has these names
 			Gauges: map[string]float64{
 				"keys": 1, "keys_failed": 0, "shards_waiting_for_data": 0, "keys_served": 1, "shards_served": 64,
+				"shards_short_of_replicas": 0, "shards_below_copies": 64,
 			},
 			Counters: map[string]float64{"shards_begun_without_data": 0},
 		}

@@ -13,6 +13,7 @@ import (
 // quickly is the time in which a member finds a missing link: a failed connection, a call, and a tick for each.
 const quickly = 5 * time.Second
 
+// The leaseholder goes on without the follower, which can relay reads to it, but no writes.
 func TestMissingLinkStopsNoRead(t *testing.T) {
 	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
@@ -31,15 +32,19 @@ func TestMissingLinkStopsNoRead(t *testing.T) {
 				t.Errorf("%v: a request has taken %v", c.Now(), c.Now()-begin)
 			}
 		}
-		within(quickly, func() { c.expect(http.MethodPost, nodes[2], "b", "x", http.StatusGatewayTimeout, link) })
+		within(quickly, func() { c.must(http.MethodPost, nodes[2], "b", "x") })
 		within(quickly, func() { c.expectValue(follower, "a", "a") })
 		for range 3 {
 			for _, n := range nodes {
 				within(100*time.Millisecond, func() {
 					c.expectValue(n, "a", "a")
 					c.expect(http.MethodGet, n, "none", "", http.StatusNotFound, "")
-					c.expect(http.MethodPut, n, "a", "x", http.StatusServiceUnavailable, "no direct link between")
-					c.expect(http.MethodGet, n, "b", "", http.StatusServiceUnavailable, "no direct link between")
+					c.expectValue(n, "b", "bx")
+					if n == follower {
+						c.expect(http.MethodPut, n, "a", "x", http.StatusServiceUnavailable, "no direct link between")
+					} else {
+						c.must(http.MethodPut, n, "c", "x")
+					}
 				})
 			}
 			c.run(time.Minute)

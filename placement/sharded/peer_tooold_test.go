@@ -38,7 +38,6 @@ func (p oldPlacement) Publish(encoded []byte, ready, unready []int) {
 // oldCase is a kind of member that is too old, and of the service around it.
 type oldCase struct {
 	name      string
-	stage     placement.Stage
 	hasAdvert bool
 	configure func(*Config)
 }
@@ -46,10 +45,10 @@ type oldCase struct {
 func forOldCases(t *testing.T, test func(*testing.T, oldCase)) {
 	testenv.Slow(t)
 	for _, c := range []oldCase{
-		{"quorum", placement.StageQuorum, true, nil},
-		{"gossip with a short handover", placement.StageGossip, true, func(c *Config) { c.Placement.Handover = 2 * time.Second }},
-		{"gossip without an advert", placement.StageGossip, false, nil},
-		{"replication by HTTP", placement.StageQuorum, true, func(c *Config) { c.Scheme = "https" }},
+		{"with an advert", true, nil},
+		{"with a short handover", true, func(c *Config) { c.Placement.Handover = 2 * time.Second }},
+		{"without an advert", false, nil},
+		{"replication by HTTP", true, func(c *Config) { c.Scheme = "https" }},
 	} {
 		t.Run(c.name, func(t *testing.T) { test(t, c) })
 	}
@@ -100,7 +99,7 @@ func (d *deployment) expectFindings(n *sim.Node, old ...string) {
 
 func TestShardsOfAnOldMemberWaitForItsUpgrade(t *testing.T) {
 	forOldCases(t, func(t *testing.T, c oldCase) {
-		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, configure: c.configure}, plain, c.stage)
+		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, configure: c.configure}, plain)
 		old, other := d.hosts[2], d.hosts[0]
 		kept := d.disks[old.ID()].clone().store
 		if len(kept) == 0 {
@@ -136,9 +135,6 @@ func TestShardsOfAnOldMemberWaitForItsUpgrade(t *testing.T) {
 		if len(d.begun) > 0 {
 			t.Errorf("the shards %v have begun without their data", d.begun)
 		}
-		if c.stage == placement.StageGossip { // which waits for no replica whose process has ended
-			return
-		}
 
 		upgrade()
 		old.Restart()
@@ -154,13 +150,13 @@ func TestShardsOfAnOldMemberWaitForItsUpgrade(t *testing.T) {
 
 func TestOldMemberIsNoReplica(t *testing.T) {
 	forOldCases(t, func(t *testing.T, c oldCase) {
-		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, configure: c.configure}, plain, c.stage)
+		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, configure: c.configure}, plain)
 		others := slices.Clone(d.hosts)
 		d.makeOld("old", c)
 		old := d.Add("old")
 		d.hosts = append(d.hosts, old)
 		d.run(40 * time.Second)
-		if c.stage == placement.StageQuorum { // under the gossip lease, a write waits for all owners
+		if d.services["old"].config.Placement.Handover == 0 { // otherwise it has got shards after that time, which it cannot serve
 			d.putAll("new")
 		}
 		for _, key := range []string{"k0", "k1", "k2", "k3"} {
@@ -188,7 +184,7 @@ func TestOldMemberIsNoReplica(t *testing.T) {
 
 func TestNobodyIsTooOldAfterAStopOfAll(t *testing.T) {
 	testenv.Slow(t)
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	upgrade := d.makeOld("n2", oldCase{hasAdvert: true})
 	d.hosts[2].Restart()
 	d.run(10 * time.Second)
@@ -216,7 +212,7 @@ func TestNobodyIsTooOldAfterAStopOfAll(t *testing.T) {
 
 func TestPlacementWithoutTheServiceIsNotTooOld(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2})
-	if _, err := placement.Start(c.client, placement.Config{Shards: c.shards, Copies: c.copies}); err != nil {
+	if _, err := placement.Start(c.client, placement.Config{Shards: c.shards, Copies: c.copies, Quorum: c.groups[clientID]}); err != nil {
 		t.Fatal(err)
 	}
 	c.run(5 * time.Second)

@@ -7,10 +7,13 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// Members that hold shards and have copies of data send as much as those without a placement.
+// Members that have copies of data send no more packets than their quorum alone. Their renewals name the locks of the shards, which
+// takes a few bytes, as for a placement without a service.
 func TestQuietClusterSendsNothingMore(t *testing.T) {
 	testenv.Slow(t)
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
@@ -21,20 +24,36 @@ func TestQuietClusterSendsNothingMore(t *testing.T) {
 	for _, n := range c.Nodes() {
 		n.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests++ }))
 	}
-	plain, err := sim.New(sim.Options{Nodes: 4, Seed: c.seed, Config: func(int) hearsay.Config {
-		return hearsay.Config{Services: map[string]string{"http": ":80"}}
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer plain.Close()
-	plain.Add(clientID)
 	packets, bytes := quietTraffic(t, c.Cluster)
-	plainPackets, plainBytes := quietTraffic(t, plain)
-	t.Logf("%d packets with %d bytes, and %d with %d without a placement", packets, bytes, plainPackets, plainBytes)
-	if packets > plainPackets || bytes > plainBytes || requests > 0 {
-		t.Errorf("the placement adds traffic, with %d HTTP requests", requests)
+	quorumPackets, _ := quietTraffic(t, withoutService(c, false))
+	_, placementBytes := quietTraffic(t, withoutService(c, true))
+	if packets > quorumPackets || bytes > placementBytes || requests > 0 {
+		t.Errorf("%d packets with %d bytes and %d HTTP requests, want at most %d with %d and none", packets, bytes, requests, quorumPackets, placementBytes)
 	}
+}
+
+// withoutService returns a cluster like c that runs only the quorum, or also a placement.
+func withoutService(c *cluster, hasPlacement bool) *sim.Cluster {
+	bare := &cluster{groups: map[string]*quorum.Group{}}
+	simulated, err := sim.New(sim.Options{
+		Nodes: c.nodes, Seed: c.seed,
+		Config: func(int) hearsay.Config {
+			return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
+		},
+		Main: func(n *sim.Node) error {
+			err := bare.startQuorum(n)
+			if err == nil && hasPlacement && n.ID() != clientID {
+				_, err = placement.Start(n, placement.Config{Shards: c.shards, Copies: c.copies, Quorum: bare.groups[n.ID()]})
+			}
+			return err
+		},
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(simulated.Close)
+	simulated.Add(clientID)
+	return simulated
 }
 
 // quietTraffic returns what a cluster sends in its fourth and fifth minute.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -134,9 +133,7 @@ const (
 // deployment is a cluster with a quorum, three copies, and disks unless its kind is inMemory.
 type deployment struct {
 	*cluster
-	kind storeKind
-	// stage is for the next starts.
-	stage placement.Stage
+	kind  storeKind
 	disks map[string]*simDisk
 	hosts []*sim.Node
 }
@@ -144,9 +141,19 @@ type deployment struct {
 const deployedKeys = 48
 
 // deploy returns a deployment whose keys have the value "old".
-func deploy(t *testing.T, s setup, kind storeKind, stage placement.Stage) *deployment {
+func deploy(t *testing.T, s setup, kind storeKind) *deployment {
 	t.Helper()
-	d := &deployment{kind: kind, stage: stage, disks: map[string]*simDisk{}}
+	d := deployOn(t, s, kind, map[string]*simDisk{})
+	d.run(5 * time.Second)
+	d.settle()
+	d.putAll("old")
+	return d
+}
+
+// deployOn returns a deployment that has just started. A member that has none of the disks gets an empty one.
+func deployOn(t *testing.T, s setup, kind storeKind, disks map[string]*simDisk) *deployment {
+	t.Helper()
+	d := &deployment{kind: kind, disks: disks}
 	s.copies, s.prepare, s.link = cmp.Or(s.copies, 3), d.openStore, sim.Link{Latency: time.Millisecond}
 	s.candidates = 3
 	s.options = func(o *sim.Options) { o.SeedNodes = cmp.Or(s.seedNodes, s.nodes) }
@@ -155,9 +162,6 @@ func deploy(t *testing.T, s setup, kind storeKind, stage placement.Stage) *deplo
 		t.Fatal(err)
 	}
 	d.hosts = slices.Clone(d.Nodes()[:s.nodes])
-	d.run(5 * time.Second)
-	d.settle()
-	d.putAll("old")
 	return d
 }
 
@@ -174,7 +178,7 @@ func newDeployment(t *testing.T, kind storeKind, s setup) *deployment {
 func onDisks(t *testing.T, nodes int, test func(d *deployment)) {
 	for _, kind := range []storeKind{plain, batched} {
 		t.Run(string(kind), func(t *testing.T) {
-			test(deploy(t, setup{seed: testenv.Seed(1), nodes: nodes}, kind, placement.StageQuorum))
+			test(deploy(t, setup{seed: testenv.Seed(1), nodes: nodes}, kind))
 		})
 	}
 }
@@ -188,23 +192,18 @@ func (d *deployment) prepare(n *sim.Node, config *Config) (store, Store, error) 
 	return d.openStore(n, config)
 }
 
-func (d *deployment) openStore(n *sim.Node, config *Config) (store, Store, error) {
-	var err error
-	config.Placement.KeepGossipLease = d.stage == placement.StageBoth
-	if d.stage == placement.StageGossip {
-		config.Placement.Quorum = nil
-	}
+func (d *deployment) openStore(n *sim.Node, _ *Config) (store, Store, error) {
 	if d.disks[n.ID()] == nil || d.kind == inMemory {
 		d.disks[n.ID()] = &simDisk{store: store{}, notes: store{}}
 	}
 	switch disk := d.disks[n.ID()]; d.kind {
 	case inMemory:
-		return disk.store, disk.store, err
+		return disk.store, disk.store, nil
 	case plain:
-		return disk.store, disk, err
+		return disk.store, disk, nil
 	default:
 		memory := maps.Clone(disk.store)
-		return memory, batchDisk{disk, n, memory}, err
+		return memory, batchDisk{disk, n, memory}, nil
 	}
 }
 

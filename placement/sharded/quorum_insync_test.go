@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -76,7 +75,7 @@ func TestStaleDiskRevivesNoKey(t *testing.T) {
 		stale := d.hosts[2]
 		stale.Crash()
 		d.each(http.MethodDelete, d.hosts[0], deployedKeys, "")
-		if d.run(keepDeleted + 10*time.Minute); d.services["n0"].countData().entries > 0 {
+		if d.run(70 * time.Minute); d.services["n0"].countData().entries > 0 {
 			d.t.Fatal("the deletions are not forgotten")
 		}
 		forAll(d.hosts, (*sim.Node).Crash)
@@ -180,7 +179,7 @@ func TestWritesGoOnWithoutAReplicaBehindABlockedLink(t *testing.T) {
 
 func TestStoreInMemoryReportsOnlyALossOfAllReplicas(t *testing.T) {
 	testenv.Slow(t)
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, inMemory, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, inMemory)
 	d.roll()
 	for _, n := range d.hosts {
 		n.Restart()

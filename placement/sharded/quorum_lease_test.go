@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -24,7 +23,7 @@ func delaysReturn(n *sim.Node) bool {
 
 func TestMemberEndsItsDelayWhenTheReplicasNeedIt(t *testing.T) {
 	testenv.Slow(t)
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	n := d.hosts[2]
 	d.flap(n)
 	if !delaysReturn(n) {
@@ -39,7 +38,7 @@ func TestMemberEndsItsDelayWhenTheReplicasNeedIt(t *testing.T) {
 }
 
 func TestMemberWithTheOnlyCopiesDoesNotDelayItsReturn(t *testing.T) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1}, plain)
 	d.flap(d.hosts[2])
 	d.run(5 * time.Second)
 	if delaysReturn(d.hosts[2]) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -57,7 +56,7 @@ func TestTwoReplicasRemainWhileACrashedMemberIsAwaited(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 5}, batched, placement.StageQuorum)
+			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 5}, batched)
 			d.run(time.Minute) // all five become voters
 			d.hosts[4].Crash()
 			d.run(30 * time.Second)
@@ -77,7 +76,7 @@ func TestTwoReplicasRemainWhileACrashedMemberIsAwaited(t *testing.T) {
 
 func TestOnlyReplicaWaitsForNoCrashedMember(t *testing.T) {
 	testenv.Slow(t)
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, batched, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, batched)
 	d.hosts[3].Crash()
 	d.run(20 * time.Second)
 	if fewest := d.fewestReplicas("old"); fewest != 2 {

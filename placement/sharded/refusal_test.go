@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // deployThree returns a deployment, and the owners of k0 in their order.
 func deployThree(t *testing.T, kind storeKind) (*deployment, []*sim.Node) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, kind, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, kind)
 	return d, d.roles("k0")
 }
 

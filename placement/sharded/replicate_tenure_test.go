@@ -86,12 +86,14 @@ func TestLargeKeyMovesBesideChanges(t *testing.T) {
 	c.until(func() bool { return running == 0 })
 }
 
-func TestExplicitHandoverEndsAndSaysSo(t *testing.T) {
+// The shard moves after the time of Handover, but its new leaseholder serves only with the data.
+func TestExplicitHandoverLosesNothing(t *testing.T) {
 	testenv.Slow(t)
 	for _, waits := range []bool{false, true} {
 		var delay time.Duration
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, wrap: withDelay(&delay), configure: func(config *Config) {
-			config.Placement.Handover, config.WaitForData = 5*time.Second, waits
+			config.Placement.Handover = 5 * time.Second
+			setWaiting(config, waits)
 		}})
 		nodes := c.roles("log")
 		c.each(http.MethodPut, nodes[0], 3000, "v")
@@ -99,39 +101,52 @@ func TestExplicitHandoverEndsAndSaysSo(t *testing.T) {
 		delay = 10 * time.Millisecond
 		nodes[0].Go(func() { _ = nodes[0].Drain(context.Background()) })
 		c.run(10 * time.Second)
-		if !c.services[nodes[1].ID()].shards.HoldsShard(0) || waits != (len(c.begun) == 0) {
-			t.Errorf("WaitForData %v: twice the time of Handover later, %v does not hold, or has begun %v", waits, nodes[1], c.begun)
+		if !c.services[nodes[1].ID()].shards.HoldsShard(0) || len(c.begun) > 0 {
+			t.Errorf("waiting %v: twice the time of Handover later, %v does not hold, or has begun %v", waits, nodes[1], c.begun)
 		}
-		if waits {
-			c.expect(http.MethodGet, nodes[1], "log", "", http.StatusServiceUnavailable, "is still getting the data")
-		} else {
-			c.expect(http.MethodGet, nodes[1], "log", "", http.StatusNotFound, "")
-		}
+		c.expect(http.MethodGet, nodes[1], "log", "", http.StatusServiceUnavailable, "is still getting the data")
 		c.run(time.Minute)
 		c.expectValue(nodes[1], "log", "ab")
 	}
 }
 
 func TestRefusedRequestKeepsTheKeyOfAMemberThatIsAway(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: waitForData})
+	nodes, keys := c.roles("a"), []string{"a", "b", "c"}
+	for _, key := range keys {
+		c.must(http.MethodPut, nodes[0], key, "precious")
+	}
+	nodes[0].Pause(time.Minute)
+	c.run(15 * time.Second)
+	c.expect(http.MethodPatch, nodes[1], "a", "", http.StatusServiceUnavailable, "waits for the data")
+	next := c.member("b", true)
+	c.in(next, func() {
+		if err := c.services[next.ID()].Do(context.Background(), "b", func(uint64) { t.Error("Do has run") }); err == nil {
+			t.Error("Do returns nil")
+		}
+	})
+	c.expect(http.MethodDelete, nodes[1], "c", "", http.StatusServiceUnavailable, "waits for the data")
+	c.run(time.Minute)
+	for _, key := range keys {
+		c.expectValue(nodes[1], key, "precious")
+	}
+}
+
+// A shard that has begun without the data of a member does not take that back, which would undo its deletions.
+func TestCacheDropsTheKeysOfAMemberThatReturns(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1})
 	nodes := c.roles("a")
 	for _, key := range []string{"a", "b", "c"} {
-		c.must(http.MethodPut, nodes[0], key, "precious")
+		c.must(http.MethodPut, nodes[0], key, "old")
 	}
 	nodes[0].Pause(30 * time.Second)
 	c.run(15 * time.Second)
-	c.expect(http.MethodPatch, nodes[1], "a", "", http.StatusMethodNotAllowed, "")
-	next := c.member("b", true)
-	c.in(next, func() {
-		if err := c.services[next.ID()].Do(context.Background(), "b", func(uint64) {}); err != nil {
-			t.Error(err)
-		}
-	})
+	c.must(http.MethodPut, nodes[1], "b", "new")
 	c.must(http.MethodDelete, nodes[1], "c", "")
 	c.run(time.Minute)
-	c.expectValue(nodes[1], "a", "precious")
-	c.expectValue(nodes[1], "b", "precious")
-	c.expect(http.MethodGet, nodes[1], "c", "", http.StatusNotFound, "")
+	c.expect(http.MethodGet, nodes[0], "a", "", http.StatusNotFound, "")
+	c.expectValue(nodes[0], "b", "new")
+	c.expect(http.MethodGet, nodes[0], "c", "", http.StatusNotFound, "")
 }
 
 // forLosses runs a test after all owners of the key "a" have gone. end brings them back with their data, or is nil.
@@ -330,11 +345,13 @@ func TestChangesDoNotWaitForANewCopy(t *testing.T) {
 	nodes[1].Crash()
 	c.run(15 * time.Second)
 	c.must(http.MethodPost, nodes[0], "a", "x")
-	if data := c.stores[nodes[2].ID()]; string(data["a"]) != "x" || len(data) > 500 {
-		t.Errorf("the new copy has %d keys, and the change is %q there", len(data), data["a"])
+	if data := c.stores[nodes[2].ID()]; len(data) > 500 {
+		t.Errorf("the change has waited until the new copy had %d keys", len(data))
 	}
 	c.until(c.isSettled)
 	c.checkCopies()
+	nodes[0].Crash()
+	c.expectValue(nodes[2], "a", "x")
 }
 
 func TestStuckHandlerIsNamed(t *testing.T) {

@@ -23,7 +23,7 @@ func TestNobodyAdvisesToGiveUpTheDataOfARunningMember(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 			holder, keeper := d.hosts[0], d.hosts[2]
 			forAll(d.hosts, (*sim.Node).Crash)
 			d.disks["n0"], d.disks["n1"] = nil, nil

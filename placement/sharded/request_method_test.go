@@ -267,7 +267,7 @@ func TestCallWithoutAMajorityIsNotCalled(t *testing.T) {
 
 func TestServiceCanBeOpenedAgain(t *testing.T) {
 	for _, waitsForData := range []bool{false, true} {
-		change := func(m *server, config *Config) { withoutHTTP(m, config); config.WaitForData = waitsForData }
+		change := func(m *server, config *Config) { withoutHTTP(m, config); setWaiting(config, waitsForData) }
 		servers{Copies: 2, Change: change, Routes: handleTexts}.run(t, 3, func(t *testing.T, c *servers) {
 			roles, want := c.roles("a"), ""
 			for _, m := range roles[:2] {
@@ -276,7 +276,9 @@ func TestServiceCanBeOpenedAgain(t *testing.T) {
 				old := m.service
 				old.Shards().Close()
 				m.store, want = &lockedStore{data: store{}}, want+m.ID()
-				m.service, err = Start(m.Node, Config{Placement: placement.Config{Shards: 8, Copies: 2}, WaitForData: waitsForData}, m.store)
+				config := Config{Placement: placement.Config{Shards: 8, Copies: 2, Quorum: m.group}}
+				setWaiting(&config, waitsForData)
+				m.service, err = Start(m.Node, config, m.store)
 				c.check(err)
 				handleTexts(m, nil)
 				c.settle()

@@ -40,7 +40,11 @@ func TestSimulatedKeyedCallChecksTypesWhereverTheKeyIs(t *testing.T) {
 	called := sharded.ByKey(hearsay.NewMethod[wire.Int32Value, wire.Int32Value]("m")).ReadOnly()
 	services := map[string]*sharded.Service{}
 	main := func(n *sim.Node) (err error) {
-		services[n.ID()], err = sharded.Start(n, sharded.Config{Placement: placement.Config{Shards: 16}}, emptyStore{})
+		group, err := quorum.Start(n, quorum.Config{Expect: 3})
+		if err != nil {
+			return err
+		}
+		services[n.ID()], err = sharded.Start(n, sharded.Config{Placement: placement.Config{Shards: 16, Copies: 1, Quorum: group}}, emptyStore{})
 		if err != nil {
 			return err
 		}

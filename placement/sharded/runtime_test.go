@@ -38,7 +38,8 @@ func TestWrappedNodeIsKnownToEncrypt(t *testing.T) {
 	encrypted := servers{t: t}
 	encrypted.useUDPKeys(udp.PlaintextRefuse)
 	encrypted.run(t, 1, func(t *testing.T, c *servers) {
-		config := Config{Placement: placement.Config{Name: "wrapped", Shards: 1}, Service: "http", Scheme: "https", Client: c.client}
+		placed := placement.Config{Name: "wrapped", Shards: 1, Copies: 1, Quorum: c.all[0].group}
+		config := Config{Placement: placed, Service: "http", Scheme: "https", Client: c.client}
 		s, err := Start(embeddingNode{c.all[0].Node}, config, &lockedStore{data: store{}})
 		if c.check(err); !s.syncsByCalls {
 			t.Error("the data avoids an encrypted transport")

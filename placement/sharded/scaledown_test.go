@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // The steps are those of "Scale down" in docs/operate/quorum.md. A simulation cannot change its seeds, so only the last
 // member is one.
 func TestScaleDownToOneMember(t *testing.T) {
 	testenv.Slow(t)
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, seedNodes: 1}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, seedNodes: 1}, plain)
 	last := d.hosts[0]
 
 	d.copies = 1

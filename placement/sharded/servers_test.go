@@ -28,6 +28,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -93,6 +94,7 @@ type servers struct {
 // server is a node of servers.
 type server struct {
 	*hearsay.Node
+	group   *quorum.Group
 	service *Service
 	store   *lockedStore
 	mux     *http.ServeMux
@@ -213,7 +215,14 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 	c.check(err)
 	c.t.Cleanup(func() { _ = m.Close() })
 	config := Config{
-		Placement: placement.Config{Shards: 8, Copies: c.Copies}, Service: "http", Scheme: c.scheme(), Client: &http.Client{Transport: c.newTransport("member")},
+		Placement: placement.Config{Shards: 8, Copies: cmp.Or(c.Copies, 1)},
+		Service:   "http", Scheme: c.scheme(), Client: &http.Client{Transport: c.newTransport("member")},
+	}
+	setWaiting(&config, false)
+	if !node.Observer {
+		m.group, err = quorum.Start(m.Node, quorum.Config{Expect: 1})
+		c.check(err)
+		config.Placement.Quorum = m.group
 	}
 	if c.Change != nil {
 		c.Change(m, &config)

@@ -56,17 +56,21 @@ func TestDrainWaitsForAMemberThatStartsAgain(t *testing.T) {
 	})
 }
 
-// The disk keeps the change, but the other member would return without it.
-func TestDurableMemberWaitsForTheOnlyOtherOne(t *testing.T) {
+// The disk keeps the change, and the other member, which returns without it, waits for that disk.
+func TestDurableMemberStopsWithoutTheOnlyOtherOne(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2, shards: 1, wrap: disks{}.wrap})
 	nodes := c.roles("a")
 	c.must(http.MethodPut, nodes[0], "a", "x")
-	nodes[1].Pause(time.Hour)
+	nodes[1].Pause(time.Minute)
 	c.run(15 * time.Second)
 	c.must(http.MethodDelete, nodes[0], "a", "")
-	if err := c.drain(nodes[0], 10*time.Second); err == nil {
-		t.Error("Drain returns nil")
+	if err := c.stop(nodes[0]); err != nil {
+		t.Errorf("Drain: %v", err)
 	}
+	c.run(time.Minute)
+	c.expect(http.MethodGet, nodes[1], "a", "", http.StatusServiceUnavailable, "waits for the data")
+	nodes[0].Start()
+	c.expect(http.MethodGet, nodes[1], "a", "", http.StatusNotFound, "")
 }
 
 // The second of the remaining owners has crashed, but is not declared dead yet.

@@ -50,8 +50,8 @@ func TestDeletionsAreForgottenAlsoIfAMemberNeverReturns(t *testing.T) {
 	nodes[0].Crash()
 	c.run(15 * time.Second)
 	c.each(http.MethodDelete, nodes[1], 10, "")
-	if c.run(keepDeleted - 2*forgetInterval); c.entries() != 20 {
-		t.Errorf("before the end of the hour, there are %d entries", c.entries())
+	if c.run(forgetInterval - time.Second); c.entries() != 20 {
+		t.Errorf("before the end of forgetInterval, there are %d entries", c.entries())
 	}
 	if c.run(4 * forgetInterval); c.entries() > 0 {
 		t.Errorf("after it, there are %d", c.entries())

@@ -3,6 +3,7 @@ package sharded
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"net/http"
@@ -19,11 +20,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
+func TestRollingRestartsApplyEachWriteOnce(t *testing.T) {
 	testenv.Long(t)
 	for _, kind := range []storeKind{inMemory, plain, batched} {
 		t.Run(string(kind), func(t *testing.T) {
-			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4}, kind, placement.StageGossip)
+			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4}, kind)
 			confirmed, isOver := map[string][]string{}, false
 			d.client.Go(func() {
 				for i := 0; !isOver; i++ {
@@ -34,7 +35,7 @@ func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
 					sleep(d.client, 50*time.Millisecond)
 				}
 			})
-			for _, d.stage = range []placement.Stage{"both", "quorum", "both", "gossip", "both", "quorum"} {
+			for range 3 {
 				d.roll()
 			}
 			if isOver = true; len(confirmed) != deployedKeys || len(d.begun) > 0 {
@@ -53,20 +54,61 @@ func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
 	}
 }
 
+// disksFromBeforeTheQuorum returns the disks of three members that ran without a quorum, on which all keys have the value "old".
+// Release 0.6 has written the notes, which are in format 1.
+func disksFromBeforeTheQuorum(t *testing.T) map[string]*simDisk {
+	decode := func(text string) []byte {
+		note, err := hex.DecodeString(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return note
+	}
+	all := map[string]*simDisk{}
+	for id, note := range map[string]string{
+		"n0": "0801116b7c046d5da5dc161a02ffff20012810320d0a026e3211bfbfdae9890fff00320d0a026e31113f5b7e53af409f0b",
+		"n1": "0801113f5b7e53af409f0b1a02ffff20012810320d0a026e3211bfbfdae9890fff00320d0a026e30116b7c046d5da5dc16",
+		"n2": "080111bfbfdae9890fff001a02ffff20012810320d0a026e31113f5b7e53af409f0b320d0a026e30116b7c046d5da5dc16",
+	} {
+		all[id] = &simDisk{store: store{}, notes: store{memberNoteName: decode(note)}}
+		for i := range deployedKeys {
+			key := fmt.Sprint("k", i)
+			all[id].store[key] = []byte("old")
+			all[id].notes[keyNotePrefix+key] = decode("08acf3bed6c61b1090add2f693a0d70119cba06b5736faf67e")
+		}
+	}
+	return all
+}
+
+func TestStoresFromBeforeTheQuorumOpenWhole(t *testing.T) {
+	for _, kind := range []storeKind{plain, batched} {
+		d := deployOn(t, setup{seed: testenv.Seed(1), nodes: 3}, kind, disksFromBeforeTheQuorum(t))
+		d.settle()
+		d.expectAll("old")
+		d.putAll("new")
+		forAll(d.hosts, (*sim.Node).Restart)
+		d.settle()
+		d.expectAll("new")
+		if d.checkCopies(); len(d.begun) > 0 {
+			t.Errorf("the shards %v have begun without data", d.begun)
+		}
+	}
+}
+
 func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 	testenv.Slow(t)
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageGossip)
-	d.run(10 * time.Second) // the quorum forms
-	forAll(d.hosts, (*sim.Node).Crash)
-	late := d.disks["n2"]
-	d.stage, d.disks["n2"] = placement.StageQuorum, nil
-	forAll(d.hosts[:2], (*sim.Node).Start)
-	d.run(0)
-	d.configure = func(c *Config) { c.Placement.Name, c.Placement.Filter = "other", placement.Role("none") } // so n2 lacks the service
-	d.hosts[2].Start()
+	all := disksFromBeforeTheQuorum(t)
+	late := all["n2"]
+	delete(all, "n2")
+	starts := 0
+	d := deployOn(t, setup{seed: testenv.Seed(1), nodes: 3, configure: func(c *Config) {
+		if starts++; starts == 3 { // so n2 votes, but lacks the service
+			c.Placement.Name, c.Placement.Filter = "other", placement.Role("none")
+		}
+	}}, plain, all)
 	d.run(time.Minute)
 	d.expectFinding(kindDataMissing, "n2")
-	d.disks["n2"], d.configure = late, nil
+	d.disks["n2"] = late
 	d.hosts[2].Restart()
 	d.settle()
 	d.expectAll("old")
@@ -74,18 +116,21 @@ func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 
 func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
 	testenv.Slow(t)
-	for stage, problem := range map[placement.Stage]string{placement.StageQuorum: "belongs to the quorum", placement.StageGossip: "from before the quorum"} {
-		foreign := deploy(t, setup{seed: testenv.Seed(2), nodes: 3}, plain, stage).disks["n2"].clone()
-		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	const ofAnotherQuorum = "belongs to the quorum"
+	for problem, foreign := range map[string]*simDisk{
+		ofAnotherQuorum:          deploy(t, setup{seed: testenv.Seed(2), nodes: 3}, plain).disks["n2"].clone(),
+		"from before the quorum": disksFromBeforeTheQuorum(t)["n2"],
+	} {
+		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 		d.disks["n2"] = foreign
 		for range 2 {
 			d.hosts[2].Restart()
 			d.run(30 * time.Second)
 			if d.putAll("new"); foreign.loads > 0 || len(foreign.store) != deployedKeys {
-				t.Fatalf("the Store of stage %s was changed", stage)
+				t.Fatalf("%s: the Store was changed", problem)
 			}
 		}
-		if finding := d.expectFinding(kindForeign, problem); stage == placement.StageQuorum {
+		if finding := d.expectFinding(kindForeign, problem); problem == ofAnotherQuorum {
 			d.paste(finding)
 			d.run(30 * time.Second)
 		}
@@ -141,7 +186,7 @@ func TestSurvivorServesItsDataAfterARecovery(t *testing.T) {
 
 // The placement can choose another leaseholder at any time, here because of a drain.
 func TestBeginOutlastsAMoveOfTheShard(t *testing.T) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, shards: 1}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, shards: 1}, plain)
 	forAll(d.hosts[1:], (*sim.Node).Crash)
 	d.dir = "other"
 	forAll(d.hosts[1:], (*sim.Node).Start)
@@ -171,7 +216,7 @@ func TestBeginOutlastsAMoveOfTheShard(t *testing.T) {
 }
 
 func TestSoleSurvivorAsksForMembersBeforeItBegins(t *testing.T) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	forAll(d.hosts[1:], (*sim.Node).Crash)
 	d.run(2 * time.Minute)
 	d.in(d.hosts[0], func() {
@@ -214,17 +259,16 @@ func TestRollingRestartChangesCopies(t *testing.T) {
 }
 
 func TestStartRefusesAStoreWithOtherSettings(t *testing.T) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	ephemeral, err := quorum.Start(d.client, quorum.Config{Expect: 3, Ephemeral: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for want, config := range map[string]placement.Config{
-		"set Shards to 16":        {Shards: 8, Quorum: d.groups["n0"]},
-		"its own Store":           {Shards: 16, Quorum: d.groups["n0"], Name: "other"},
-		"last used with a quorum": {Shards: 16},
-		"set data_dir":            {Shards: 16, Quorum: ephemeral},
-		"nil or empty":            {Shards: 16, Quorum: (*quorum.Group)(nil)},
+		"set Shards to 16": {Shards: 8, Quorum: d.groups["n0"]},
+		"its own Store":    {Shards: 16, Quorum: d.groups["n0"], Name: "other"},
+		"set data_dir":     {Shards: 16, Quorum: ephemeral},
+		"nil or empty":     {Shards: 16, Quorum: (*quorum.Group)(nil)},
 	} {
 		disk := d.disks["n0"].clone()
 		_, err := Start(d.client, Config{Placement: config}, disk)
@@ -235,7 +279,7 @@ func TestStartRefusesAStoreWithOtherSettings(t *testing.T) {
 }
 
 func TestEmptyMembersWithAnotherNumberOfShardsBeginNothing(t *testing.T) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	forAll(d.hosts, (*sim.Node).Crash)
 	d.shards, d.disks = 8, map[string]*simDisk{}
 	forAll(d.hosts, (*sim.Node).Start)
@@ -251,7 +295,7 @@ func TestNewMemberWithWrongSettingsDoesNoHarm(t *testing.T) {
 		"copies": func(c *Config) { c.Placement.Copies = 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+			d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 			d.configure = mistake
 			wrong := d.Add("n3")
 			d.hosts = append(d.hosts, wrong)
@@ -271,7 +315,7 @@ func TestNewMemberWithWrongSettingsDoesNoHarm(t *testing.T) {
 }
 
 func TestEmptyMemberDrainsWhileShardsWaitForData(t *testing.T) {
-	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	forAll(d.hosts, (*sim.Node).Crash)
 	d.disks = map[string]*simDisk{}
 	forAll(d.hosts, (*sim.Node).Start)

@@ -43,7 +43,7 @@ func TestEmptyMemberWaitsForThoseThatReadTheirDisks(t *testing.T) {
 			}
 			c := simulate(t, setup{
 				seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 2,
-				configure: func(config *Config) { config.WaitForData = test.waitForData },
+				configure: func(config *Config) { setWaiting(config, test.waitForData) },
 				wrap: func(n *sim.Node, data store) Store {
 					delay(n, test.beforeStart)
 					return largeDisk{all.wrap(n, data).(DurableStore), func() { delay(n, test.inStart) }}
@@ -65,7 +65,11 @@ func TestEmptyMemberWaitsForThoseThatReadTheirDisks(t *testing.T) {
 			empty := c.Node(test.empty)
 			c.run(test.beforeStart + test.inStart - defaultTimeout - time.Second)
 			c.expect(http.MethodPost, empty, "a", "lost", http.StatusServiceUnavailable, "n0, n1")
-			if test.beforeStart > 0 && c.finding(empty, "shard_waits_for_members") == "" {
+			kind := kindNotBegun
+			if test.inStart == 0 { // the others do not read their disks yet
+				kind = kindDataMissing
+			}
+			if test.beforeStart > 0 && c.finding(empty, kind) == "" {
 				t.Error("no finding explains the wait")
 			}
 			c.run(5 * time.Second)
@@ -103,13 +107,13 @@ func TestRestartOfTheSeedsLosesNoWrite(t *testing.T) {
 	testenv.Slow(t)
 	for _, test := range []struct {
 		nodes, seeds int
-		file         string
-	}{{3, 1, ""}, {3, 1, "state"}, {5, 2, ""}} {
+		dir          string
+	}{{3, 1, ""}, {3, 1, "data"}, {5, 2, ""}} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			sim.Seeds(t, 4, func(t *testing.T, seed uint64) {
 				c := simulate(t, setup{seed: seed, nodes: test.nodes, copies: 3, shards: 2, options: func(o *sim.Options) {
 					o.SeedNodes = test.seeds
-					changeNodes(o, func(config *hearsay.Config) { config.StateFile = test.file })
+					changeNodes(o, func(config *hearsay.Config) { config.DataDir = test.dir })
 				}})
 				seeds := c.Nodes()[:test.seeds]
 				c.must(http.MethodPost, seeds[0], "a", "old")
@@ -135,11 +139,9 @@ func TestRestartOfTheSeedsLosesNoWrite(t *testing.T) {
 	}
 }
 
-// The member holds all shards, but remembers members that may have their data.
-func TestServiceIsNotNewWhileTheViewIsPending(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: func(config *Config) {
-		config.Placement.MajorityTimeout = 20 * time.Second
-	}})
+// The member holds all shards, and the quorum remembers the members that had their data.
+func TestServiceIsNotNewAfterACrashOfAll(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: waitForData})
 	n := c.Node("n0")
 	c.run(70 * time.Second) // until the state file has all members
 	for _, other := range c.Nodes() {
@@ -148,7 +150,7 @@ func TestServiceIsNotNewWhileTheViewIsPending(t *testing.T) {
 	n.Start()
 	c.client.Start()
 	c.run(time.Minute)
-	c.expect(http.MethodGet, n, "a", "", http.StatusServiceUnavailable, "may not know all members")
+	c.expect(http.MethodGet, n, "a", "", http.StatusServiceUnavailable, "waits for the data")
 }
 
 // changeNodes changes the configuration of all nodes.

@@ -15,18 +15,30 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
+
+// startNonVoter starts the quorum on a node that does not vote.
+func startNonVoter(t *testing.T, node hearsay.AnyNode) *quorum.Group {
+	t.Helper()
+	group, err := quorum.Start(node, quorum.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return group
+}
 
 func TestTopologyEqualsOneFromScratch(t *testing.T) {
 	const members, shards = 12, 64
 	testenv.Virtual(t, func(t *testing.T) {
 		random, node := rand.New(rand.NewPCG(testenv.Seed(1), 1)), synthetic.Start(t, members)
-		placed, err := placement.Start(node, placement.Config{Shards: shards, OnMismatch: func(placement.Mismatch) {}})
+		config := Config{Placement: placement.Config{Shards: shards, Quorum: startNonVoter(t, node), OnMismatch: func(placement.Mismatch) {}}}
+		placed, err := placement.Start(node, config.Placement)
 		if err != nil {
 			t.Fatal(err)
 		}
 		newReader := func() *Service {
-			s := &Service{budgets: newBudgets(), node: node, shards: placed, placement: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
+			s := &Service{config: config, budgets: newBudgets(), node: node, shards: placed, placement: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
 			s.mode, s.properties = chooseMode(s)
 			return s
 		}
@@ -86,11 +98,12 @@ func (c counting) Member(view *hearsay.View, id string) (inside.Member, bool) {
 func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node, reads := synthetic.Start(t, 1000), 0
-		placed, err := placement.Start(node, placement.Config{Shards: 8})
+		config := Config{Placement: placement.Config{Shards: 8, Quorum: startNonVoter(t, node)}}
+		placed, err := placement.Start(node, config.Placement)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Service{budgets: newBudgets(), node: node, shards: placed, placement: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
+		s := &Service{config: config, budgets: newBudgets(), node: node, shards: placed, placement: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
 		s.mode, s.properties = chooseMode(s)
 		synctest.Wait()
 		w := s.newTopology(nil)
@@ -104,7 +117,8 @@ func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 func TestChangesOfOtherMembersCauseNoCheck(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := synthetic.Start(t, 10000)
-		s, err := Start(node, Config{Placement: placement.Config{Shards: 256}, Logger: slog.New(slog.DiscardHandler)}, store{})
+		placed := placement.Config{Shards: 256, Copies: 1, Quorum: startNonVoter(t, node)}
+		s, err := Start(node, Config{Placement: placed, Logger: slog.New(slog.DiscardHandler)}, store{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,24 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
-
-func TestWarningOfADurableStoreWithoutAQuorum(t *testing.T) {
-	testenv.Slow(t)
-	for _, c := range []struct {
-		kind  storeKind
-		stage placement.Stage
-		want  int
-	}{{plain, placement.StageGossip, 3}, {plain, placement.StageQuorum, 0}, {inMemory, placement.StageGossip, 0}} {
-		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, shards: 2}, c.kind, c.stage)
-		if got := strings.Count(d.log.String(), "but no quorum"); got != c.want {
-			t.Errorf("%+v: %d warnings", c, got)
-		}
-	}
-}
 
 func TestWarningOfPlaintextBesideAnEncryptedTransport(t *testing.T) {
 	for _, c := range []struct {

@@ -7,9 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
-	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -31,17 +29,14 @@ func TestFailedCompactionIsAFindingUntilItSucceeds(t *testing.T) {
 	deleteMost(t, s, values)
 	flush(engineOf(s))
 
-	config := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
-	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Config: config, Main: func(n *sim.Node) error {
+	c := simulate(t, 1, "data", func(n *sim.Node) error {
 		group, err := quorum.Start(n, quorum.Config{Expect: 1})
 		if err != nil {
 			return err
 		}
 		_, err = sharded.Start(n, sharded.Config{Placement: placement.Config{Shards: 1, Copies: 1, Quorum: group}}, s)
 		return err
-	}})
-	must(t, err)
-	defer c.Close()
+	})
 	hasFinding := func() bool {
 		must(t, c.Run(2*time.Second))
 		findings, err := c.Nodes()[0].Findings()
