@@ -44,12 +44,24 @@ func emitGetter(file *j.File, m *Message, f *Field) {
 	file.Line()
 }
 
-// emitText writes the methods String and Format. Each gives way to a field with its name. Format has a value as its receiver, because
-// the elements of lists are values, and String a pointer, which may be nil.
+// emitText writes the methods by which package fmt prints a message. Each gives way to a field with its name. fmt must find one on a
+// value, because the elements of lists are values. That is Format, so String can take a pointer, which may be nil.
 func emitText(file *j.File, m *Message) {
 	isFree := func(name string) bool {
 		return !slices.ContainsFunc(m.Wire, func(f *Field) bool { return f.Name == name }) &&
 			!slices.ContainsFunc(m.Oneofs, func(o *Oneof) bool { return o.Name == name })
+	}
+	valueMethod := func(name string) *j.Statement { return file.Func().Params(j.Id("m").Id(m.Name)).Id(name) }
+	if !isFree("Format") {
+		for _, name := range []string{"String", "GoString"} {
+			if isFree(name) {
+				// func (m Report) String() string { return wire.Text(&m) }
+				file.Comment("// " + name + " returns the fields of m that are set, for people. The format may change.")
+				valueMethod(name).Params().String().Block(j.Return(wireFunc("Text").Call(j.Op("&").Id("m"))))
+				file.Line()
+			}
+		}
+		return
 	}
 	if isFree("String") {
 		// func (m *NodeRecord) String() string { return wire.Text(m) }
@@ -57,12 +69,10 @@ func emitText(file *j.File, m *Message) {
 		method(file, m, "String").Params().String().Block(j.Return(wireFunc("Text").Call(j.Id("m"))))
 		file.Line()
 	}
-	if isFree("Format") {
-		// func (m NodeRecord) Format(f fmt.State, verb rune) { wire.Format(f, verb, &m) }
-		file.Comment("// Format lets package fmt print m as text, also in a slice.")
-		file.Func().Params(j.Id("m").Id(m.Name)).Id("Format").Params(j.Id("f").Qual("fmt", "State"), j.Id("verb").Rune()).Block(
-			wireFunc("Format").Call(j.Id("f"), j.Id("verb"), j.Op("&").Id("m")),
-		)
-		file.Line()
-	}
+	// func (m NodeRecord) Format(f fmt.State, verb rune) { wire.Format(f, verb, &m) }
+	file.Comment("// Format lets package fmt print m as text, also in a slice.")
+	valueMethod("Format").Params(j.Id("f").Qual("fmt", "State"), j.Id("verb").Rune()).Block(
+		wireFunc("Format").Call(j.Id("f"), j.Id("verb"), j.Op("&").Id("m")),
+	)
+	file.Line()
 }

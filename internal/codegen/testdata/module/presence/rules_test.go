@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -153,6 +154,24 @@ func TestRedactedFieldsAreNotPrinted(t *testing.T) {
 	for _, format := range []string{"%v", "%+v", "%#v", "%s"} {
 		if got := fmt.Sprintf(format, login); got != `Login{User: "ann", Password: [redacted], Token: [redacted], Drift: -0}` {
 			t.Errorf("%s prints %s", format, got)
+		}
+	}
+}
+
+func TestFieldsWithTheNamesOfMethodsArePrinted(t *testing.T) {
+	report := presencev1.Report{Format: new("csv"), Password: new("secret")}
+	label := presencev1.Label{String: new("tea"), Password: new("secret")}
+	for want, forms := range map[string][]any{
+		`Report{Format: "csv", Password: [redacted]}`: {report, &report, []presencev1.Report{report}, map[int]*presencev1.Report{1: &report}},
+		`Label{String: "tea", Password: [redacted]}`:  {label, &label, []presencev1.Label{label}, map[int]*presencev1.Label{1: &label}},
+		"<nil>": {(*presencev1.Report)(nil), (*presencev1.Label)(nil)},
+	} {
+		for _, form := range forms {
+			for _, format := range []string{"%v", "%+v", "%#v", "%s"} {
+				if got := fmt.Sprintf(format, form); !strings.Contains(got, want) {
+					t.Errorf("%s of a %T prints %s", format, form, got)
+				}
+			}
 		}
 	}
 }
