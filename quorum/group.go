@@ -166,6 +166,7 @@ func start(node hearsay.AnyNode, config Config, interval time.Duration) (*Group,
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
 	nodeapi.Register[locks.Group](core.Host, adminAPI{g})
+	nodeapi.Register[locks.Provider](core.Host, g)
 	return g, g.handleCalls()
 }
 

@@ -24,7 +24,7 @@ const defaultTimeout = 10 * time.Second
 // Its methods are called concurrently for different keys and during reads, but never for a key that is being
 // written. A Store must not evict keys; use Config.Lifetime instead.
 //
-// With a quorum, a key that a DurableStore cannot Save is repaired: Load gets the same bytes from another replica.
+// A key that a DurableStore cannot Save is repaired: Load gets the same bytes from another replica.
 type Store interface {
 	// Save serialises a key's data for replication. It returns nil if the key does not exist.
 	Save(key string) ([]byte, error)
@@ -35,9 +35,8 @@ type Store interface {
 
 // Config configures a Service. Only Placement.Shards is required.
 type Config struct {
-	// Placement is passed to placement.Start. Set its Quorum, which records the replicas that are in sync. With Copies above 1,
-	// a single crash loses no data. Leave Handover at 0: without a quorum, a new owner starts serving after that timeout even
-	// without the data.
+	// Placement is passed to placement.Start. A nil Quorum means the one that runs on the node. With Copies above 1, a single
+	// crash loses no data. Leave Handover at 0, so that a new owner waits for its data without a limit.
 	Placement placement.Config
 	// WaitForData makes a shard unavailable while all its replicas are missing. Requests fail until a replica returns or
 	// an operator runs the command given in the finding. By default, the leaseholder serves whatever data is left. A
@@ -71,7 +70,11 @@ type Config struct {
 
 // withDefaults returns the configuration with its defaults, or all its problems.
 func (c Config) withDefaults(store Store, times timing) (Config, error) {
-	if q := c.Placement.Quorum; q != nil && locks.Of(q) == nil {
+	switch {
+	case c.Placement.Quorum == nil:
+		return Config{}, errors.New("sharded: the node runs no quorum, which grants the leases and records the in-sync replicas: " +
+			"call quorum.Start first, with Expect 0 if the member must not vote; or use package app")
+	case locks.Of(c.Placement.Quorum) == nil:
 		return Config{}, errors.New("sharded: Placement.Quorum is nil or empty: pass the result of quorum.Start, after checking its error")
 	}
 	var problems []error
@@ -91,7 +94,7 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // a custom Client may know other schemes
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}
-	if _, isDurable := store.(DurableStore); isDurable && c.Placement.Quorum != nil {
+	if _, isDurable := store.(DurableStore); isDurable {
 		c.WaitForData = true
 		if locks.Of(c.Placement.Quorum).IsEphemeral() {
 			problems = append(problems, errors.New("the Store is durable, but the quorum, which knows the in-sync replicas, is not: "+

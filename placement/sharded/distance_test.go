@@ -36,7 +36,7 @@ func (d *deployment) alwaysInTenures(name string, check func(*quorumRules) error
 				if sh.tenure == nil {
 					continue
 				}
-				if err := check(sh.tenure.rules.(*quorumRules)); err != nil {
+				if err := check(sh.tenure); err != nil {
 					return fmt.Errorf("shard %d at %v: %w", sh.number, n, err)
 				}
 			}
@@ -91,10 +91,10 @@ func TestNewReplicaDoesNotProlongATakeover(t *testing.T) {
 	d := deployFarApart(t, inMemory)
 	firstEpochs := map[*tenure]epoch{}
 	d.alwaysInTenures("one epoch for a takeover", func(r *quorumRules) error {
-		if firstEpochs[r.tenure] == (epoch{}) {
-			firstEpochs[r.tenure] = r.set.epoch
+		if firstEpochs[r] == (epoch{}) {
+			firstEpochs[r] = r.set.epoch
 		}
-		if !r.isServing() && r.set.epoch != firstEpochs[r.tenure] {
+		if !r.isServing() && r.set.epoch != firstEpochs[r] {
 			return fmt.Errorf("requests wait for a second epoch, of %v", r.members())
 		}
 		return nil

@@ -32,12 +32,12 @@
 // # Guarantees
 //
 // Operations on a key are linearizable, and a write is confirmed once every replica has it that is in sync, which means that it has
-// all earlier writes. The quorum records which those are. Without a quorum, the guarantees are only best effort.
+// all earlier writes. The quorum that runs on the node records which those are.
 // [docs/reference/sharded-guarantees.md] lists the assumptions and exceptions. In short:
 //
 //   - Stopping a member with hearsay.Node.Drain loses no data and fails no requests.
 //   - With two or more replicas, a single crash loses no data. Requests wait for the failover.
-//   - With a [DurableStore] and a quorum, a power cut loses no data, and a stale disk brings back no deleted keys.
+//   - With a [DurableStore], a power cut loses no data, and a stale disk brings back no deleted keys.
 //   - If all replicas of a shard are missing, the next leaseholder reports it and serves without their data. With
 //     Config.WaitForData, or a DurableStore and a quorum, it waits instead.
 //   - On the minority side of a partition, requests time out.
@@ -67,7 +67,6 @@ package sharded
 // # Files
 //
 //	service*.go         the start, the loop that follows the placement, readiness, the stop, and the need for volumes
-//	mode.go             all decisions that depend on the kind of lease
 //	topology*.go        the snapshot of the other members
 //	shard*.go           one replica, and the expiry of its keys
 //	background.go       the bounds of all work that grows with the data
@@ -81,7 +80,6 @@ package sharded
 //	clock.go            the service's use of the cluster time, and the monotonic time
 //	report*.go          findings, metrics and warnings
 //	quorum_*.go         the lease from the quorum, with in-sync sets; quorum_rules.go says why no confirmed change is lost
-//	gossip_*.go         the gossip lease, which a Map never uses
 //
 // The packages in internal know nothing of the service:
 //

@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -84,13 +85,15 @@ func (f *faults) restart(n *sim.Node, d time.Duration) {
 	})
 }
 
+func hasSession(f *follower) bool { return f.session != 0 }
+
 // crash crashes a node. The data of which it has the only copy is lost.
 func (f *faults) crash(n *sim.Node, d time.Duration) {
 	if s := f.services[n.ID()]; n.Running() {
 		for _, sh := range s.all {
 			for e := range sh.All() { // also the deleted ones
 				key := e.Key
-				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.tenure == nil || sh.tenure.openSessions() == 0)) {
+				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.tenure == nil || !slices.ContainsFunc(sh.tenure.followers, hasSession))) {
 					f.writes.Lose(key)
 				}
 			}

@@ -136,6 +136,7 @@ func (q *request) runHandler(ctx context.Context) {
 	if !q.s.runtime.Simulated() { // a panic should end a simulation
 		defer func() {
 			if cause := recover(); cause != nil {
+				q.hasPanicked = true
 				if cause != http.ErrAbortHandler {
 					q.s.log.Error("the handler of a request has panicked",
 						"path", q.http.URL.Path, "panic", cause, "stack", string(debug.Stack()))

@@ -45,8 +45,8 @@ type Map[T any] struct {
 // StartMap starts this member's part of a map. Give only the first type argument. The map stops with the node, and
 // hearsay.Node.Drain and Leave hand over its data.
 //
-// Only Config.Placement.Quorum is required. Shards defaults to 256, Copies to 3, and Timeout to twice that of [Start].
-// Lifetime, Service and KeepGossipLease must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
+// The node must run a quorum. Shards defaults to 256, Copies to 3, and Timeout to twice that of [Start].
+// Lifetime and Service must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
 //
 // Members may have different versions of T, as long as no field number has two types. StartMap fails if the Store has
 // values of a conflicting type. While other members run the map with one, all operations fail with hearsay.ErrNotCalled.
@@ -99,10 +99,6 @@ func checkMapConfig(node hearsay.AnyNode, config Config) error {
 	switch {
 	case node.Observer():
 		return errors.New("an observer cannot use a Map: start the node as a member, and exclude it with Placement.Filter if it should store nothing")
-	case config.Placement.Quorum == nil:
-		return errors.New("a Map needs a quorum, which knows the in-sync replicas: set Config.Placement.Quorum to the result of quorum.Start")
-	case config.Placement.KeepGossipLease:
-		return errors.New("a Map never uses the gossip lease: leave Config.Placement.KeepGossipLease unset")
 	case config.Lifetime != nil:
 		return errors.New("a Map has an expiry for each key: leave Config.Lifetime unset, and pass a ttl to Put")
 	case config.Service != "":

@@ -95,7 +95,7 @@ func (i *identity) derive(other, receiver, salt []byte) (*pairKeys, error) {
 // to returns the keys for messages to a member. There are none for a member that is too old, so nothing is sent to it.
 func (i *identity) to(m *member) (*pairKeys, error) {
 	if m.isTooOld {
-		return nil, refuseOldMember(m.ID)
+		return nil, m.refuseAsOld()
 	}
 	if keys := m.process.keys.Load(); keys != nil {
 		return keys, nil

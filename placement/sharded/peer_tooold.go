@@ -3,11 +3,12 @@ package sharded
 import (
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
-// This file recognises the members whose release is too old to share data with this one. Such a member is treated as one that
-// runs, but never answers:
+// This file recognises the members that are too old to share data with this one: by their release, or because they are on the gossip
+// lease of release 0.6, which keeps no in-sync sets. Such a member is treated as one that runs, but never answers:
 //
 //   - No message goes to it (identity.to), and none of its messages is accepted (calls.checkCaller and serveProven). So it has
 //     no session, and counts as no replica.
@@ -24,13 +25,18 @@ func isOldAdvert(a *advert) bool { return !a.TellsTime }
 // has a handover, and so publishes the shards for which it is ready.
 func (m *member) runsService() bool { return len(m.EncodedAdvert) > 0 || len(m.Ready) > 0 }
 
-// refuseOldMember returns the refusal of a message to or from a member that is too old.
-func refuseOldMember(id string) error { return refusef("%v", diagnosis.OfOldMembers([]string{id})) }
+// refuseAsOld returns the refusal of a message to or from a member that is too old.
+func (m *member) refuseAsOld() error {
+	if isOldAdvert(m.advert) {
+		return refusef("%v", diagnosis.OfOldMembers([]string{m.ID}))
+	}
+	return refusef("%s is still on the gossip lease: run hearsay doctor", m.ID)
+}
 
-// oldMembers returns the IDs of the live members that are too old.
+// oldMembers returns the IDs of the live members whose release is too old. The placement reports those on the gossip lease.
 func (top *topology) oldMembers() (ids []string) {
 	for _, m := range top.others {
-		if m.isTooOld {
+		if m.isTooOld && isOldAdvert(m.advert) {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -41,4 +47,9 @@ func (top *topology) oldMembers() (ids []string) {
 // shard.mu.
 func (t *tenure) involvesOldMember() bool {
 	return slices.ContainsFunc(t.followers, func(f *follower) bool { return f.member.isTooOld })
+}
+
+// mayHaveOldMembers reports whether a live member is too old, or the members are not all known yet.
+func (top *topology) mayHaveOldMembers() bool {
+	return top.view.Freshness == hearsay.FreshnessPending || slices.ContainsFunc(top.others, func(m *member) bool { return m.isTooOld })
 }

@@ -7,13 +7,12 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// Members that have copies of data send no more packets than their quorum alone. Their renewals name the locks of the shards, which
-// takes a few bytes, as for a placement without a service.
+// Members that have copies of data send no more packets than their quorum alone. A renewal and its answer have three counters of
+// the member's locks, which are absent without shards: its last token, and how many it holds and has released.
 func TestQuietClusterSendsNothingMore(t *testing.T) {
 	testenv.Slow(t)
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
@@ -25,28 +24,23 @@ func TestQuietClusterSendsNothingMore(t *testing.T) {
 		n.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests++ }))
 	}
 	packets, bytes := quietTraffic(t, c.Cluster)
-	quorumPackets, _ := quietTraffic(t, withoutService(c, false))
-	_, placementBytes := quietTraffic(t, withoutService(c, true))
-	if packets > quorumPackets || bytes > placementBytes || requests > 0 {
-		t.Errorf("%d packets with %d bytes and %d HTTP requests, want at most %d with %d and none", packets, bytes, requests, quorumPackets, placementBytes)
+	quorumPackets, quorumBytes := quietTraffic(t, withoutService(c))
+	const renewals, counters, bytesOfACounter = 4 * 120, 3, 3
+	maxBytes := quorumBytes + renewals*counters*bytesOfACounter
+	if packets > quorumPackets || bytes > maxBytes || requests > 0 {
+		t.Errorf("%d packets with %d bytes and %d HTTP requests, want at most %d with %d and none", packets, bytes, requests, quorumPackets, maxBytes)
 	}
 }
 
-// withoutService returns a cluster like c that runs only the quorum, or also a placement.
-func withoutService(c *cluster, hasPlacement bool) *sim.Cluster {
+// withoutService returns a cluster like c that runs only the quorum.
+func withoutService(c *cluster) *sim.Cluster {
 	bare := &cluster{groups: map[string]*quorum.Group{}}
 	simulated, err := sim.New(sim.Options{
 		Nodes: c.nodes, Seed: c.seed,
 		Config: func(int) hearsay.Config {
 			return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
 		},
-		Main: func(n *sim.Node) error {
-			err := bare.startQuorum(n)
-			if err == nil && hasPlacement && n.ID() != clientID {
-				_, err = placement.Start(n, placement.Config{Shards: c.shards, Copies: c.copies, Quorum: bare.groups[n.ID()]})
-			}
-			return err
-		},
+		Main: bare.startQuorum,
 	})
 	if err != nil {
 		c.t.Fatal(err)

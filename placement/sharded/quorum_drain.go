@@ -3,23 +3,25 @@ package sharded
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
-// This file has the decisions of a quorumMode when its member stops. service_drain.go calls them.
+// This file has what a stopping member decides from the state of the quorum. service_drain.go calls it.
 //
 // A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping, as long as its volume is kept.
 // A replica in memory ends with its process, so it moves even while the voters are stopped (quorum_evacuation.go).
 // If all members stop cleanly, the last ones tell the quorum that the data up to some fencing token is discarded. Otherwise
 // Config.WaitForData would make the next leaseholders wait for that data forever.
 
-func (q *quorumMode) remembersStoppedReplicas() bool { return q.s.disk != nil }
-
 // succession returns what has become of the data of the draining member, and why the drain is not finished.
-func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
-	s := q.s
+func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
+	d := s.readDrainState(began)
+	if s.placement.IsClosed() {
+		return nodeapi.Failed, hearsay.ErrClosed
+	}
 	if s.hasNothing() {
 		return nodeapi.HandedOver, nil
 	}
@@ -28,12 +30,12 @@ func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
 		if !d.top.isStoreUsable {
 			return nodeapi.Kept, nil
 		}
-		if !q.group.IsWorking() { // the in-sync sets cannot change
-			return q.unlessInterrupted(nodeapi.Kept, d)
+		if !s.group.IsWorking() { // the in-sync sets cannot change
+			return s.unlessInterrupted(nodeapi.Kept, d)
 		}
 		neededSuccessors = s.minSuccessors()
 	}
-	if keepers := s.keepers(d.top); len(keepers) > 0 && q.isQuorumShutDown() {
+	if keepers := s.keepers(d.top); len(keepers) > 0 && s.isQuorumShutDown() {
 		if d.elapsed <= s.timing.stopLag() {
 			return nodeapi.Unfinished, errors.New("the member does not know yet which others stay")
 		}
@@ -46,7 +48,7 @@ func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
 		return nodeapi.Unfinished, err
 	}
 	if s.disk != nil {
-		return q.unlessInterrupted(nodeapi.NoSuccessor, d)
+		return s.unlessInterrupted(nodeapi.NoSuccessor, d)
 	}
 	// The last member has no lease once the voters have left, but a current view shows that they have.
 	seesAllMembers := s.placement.InContact() || d.view.Freshness == hearsay.FreshnessCurrent
@@ -55,13 +57,12 @@ func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
 
 // unlessInterrupted returns a state in which replicas stay on this member's disk. But if they would have moved with the members that
 // have fallen silent during the stop, or that cannot store, it returns Interrupted.
-func (q *quorumMode) unlessInterrupted(state nodeapi.Succession, d drainState) (nodeapi.Succession, error) {
-	s := q.s
+func (s *Service) unlessInterrupted(state nodeapi.Succession, d drainState) (nodeapi.Succession, error) {
 	lost, able := s.expected.Lost(), s.successors(d.table)
-	isQuorumWorking := q.group.IsWorking()
+	isQuorumWorking := s.group.IsWorking()
 	for _, m := range d.top.others {
 		member, _ := d.view.Get(m.ID)
-		// Without a quorum, no member gets the lease with which it would offer to own shards.
+		// While the quorum is down, no member gets the lease with which it would offer to own shards.
 		hasWithdrawn := isQuorumWorking && !slices.Contains(able, m.ID)
 		isUnable := m.advert.CannotStore || hasWithdrawn
 		if isUnable && nodeapi.IsStaying(member) && s.placement.MayOwn(member) {
@@ -77,12 +78,11 @@ func (q *quorumMode) unlessInterrupted(state nodeapi.Succession, d drainState) (
 
 // isQuorumShutDown reports whether the quorum does not work because most voters have stopped cleanly. A shutdown from
 // before this member's latest in-sync set does not count, because the quorum has worked since.
-func (q *quorumMode) isQuorumShutDown() bool {
-	s := q.s
-	if q.group.IsWorking() {
+func (s *Service) isQuorumShutDown() bool {
+	if s.group.IsWorking() {
 		return false
 	}
-	if q.group.Charter().Group == 0 { // the group has ended with its last candidate, which had no file
+	if s.group.Charter().Group == 0 { // the group has ended with its last candidate, which had no file
 		return true
 	}
 	// The placement reports the greatest fencing token from before the last such stop, or 0.
@@ -91,13 +91,12 @@ func (q *quorumMode) isQuorumShutDown() bool {
 }
 
 // waitsForMemory reports whether leaseholders wait for missing replicas although these are only in memory.
-func (q *quorumMode) waitsForMemory() bool { return q.s.config.WaitForData && q.s.disk == nil }
+func (s *Service) waitsForMemory() bool { return s.config.WaitForData && s.disk == nil }
 
 // prepareLeave tells later leaseholders not to wait for the data in memory, if no member remains or can return with it.
-func (q *quorumMode) prepareLeave() {
-	s := q.s
+func (s *Service) prepareLeave() {
 	view := s.node.View()
-	if !q.waitsForMemory() || view.Freshness != hearsay.FreshnessCurrent {
+	if !s.waitsForMemory() || view.Freshness != hearsay.FreshnessCurrent {
 		return
 	}
 	away, _ := s.possibleReturners(view)
@@ -124,10 +123,9 @@ func (s *Service) lastToken() (token uint64) {
 // replaceDiscardedTokens drops the locks whose fencing tokens count as discarded, if this member goes on after all, as
 // after a drain for maintenance. It then takes the shards with new tokens, so that later leaseholders wait for its data
 // again. fences has the present tokens, by shard.
-func (q *quorumMode) replaceDiscardedTokens(fences []uint64, top *topology) {
-	s := q.s
+func (s *Service) replaceDiscardedTokens(fences []uint64, top *topology) {
 	covered := top.discardedFence
-	if q.waitsForMemory() && top.isShutdownOver {
+	if s.waitsForMemory() && top.isShutdownOver {
 		covered = max(covered, top.shutdownFence)
 	}
 	for shard, fence := range fences {

@@ -13,7 +13,7 @@ import (
 
 // Once most voters have stopped, no shard has a leaseholder that could move a replica. A stopping member cannot tell whether
 // the others will stop too, or the voters will return. So it evacuates its replicas in memory: it copies each one, with its epoch,
-// to a member that stays, the keeper. quorumMode.succession calls progressOfEvacuation. The keeper sees an ordinary session.
+// to a member that stays, the keeper. Service.succession calls progressOfEvacuation. The keeper sees an ordinary session.
 //
 // The copy is current exactly if the original is, although the quorum does not know of it:
 //
@@ -182,12 +182,12 @@ func (c *replicaCopy) freeze() (digest uint64, err error) {
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	s.mode.yieldTenure(sh)
+	sh.yieldTenure()
 	sh.session = 0
 	c.epoch = sh.epoch
 	c.changes = sh.Changes
 	c.weight = weightOf(min(sh.Len(), copyStepKeys), sh.batchBytes())
-	return sh.DataDigest(), nil
+	return sh.Digest(), nil
 }
 
 // overwrite sends all entries, and then the epoch.

@@ -297,7 +297,7 @@ func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
 	r.set.state = epochRecorded
 	r.evicted = nil
 	r.recordedSet = *record
-	r.mode.recorded[r.shard.number] = record
+	r.shard.lastRecorded = record
 	for i, f := range slices.Backward(r.followers) {
 		f.isCurrent = f.staysInSet()
 		if f.role == roleRetiring {

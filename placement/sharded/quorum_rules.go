@@ -1,14 +1,9 @@
 package sharded
 
-import (
-	"slices"
+import "slices"
 
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
-)
-
-// quorumRules are the rules of a tenure (a member's time as the leaseholder of a shard) whose lease is a lock in the quorum.
-// The interface rules says when each method is called, and replicate_follower.go describes followers, their sessions and
-// roles.
+// This file has the rules by which a tenure (a member's time as the leaseholder of a shard) relies on replicas, while its followers
+// move the data. replicate_follower.go describes followers, their sessions and roles. The caller of each method holds shard.mu.
 //
 // # Why no confirmed change is lost
 //
@@ -30,21 +25,8 @@ import (
 // A recent backup has the epoch without all its changes. quorum_witness.go keeps it from overwriting a running replica.
 //
 // Otherwise, failure detection only decides when a leaseholder gives up on a replica. spin/insync.pml is a model of these rules.
-type quorumRules struct {
-	*tenure
-	// takeover is the state of the phases before the tenure serves.
-	takeover
-	mode *quorumMode
-	// set is the latest in-sync set that the tenure has proposed.
-	set inSyncSet
-}
 
-func newQuorumRules(mode *quorumMode, t *tenure) *quorumRules {
-	r := &quorumRules{tenure: t, mode: mode}
-	r.hearings = map[string]hearing{}
-	r.read()
-	return r
-}
+type quorumRules = tenure
 
 // follow keeps a follower for each member that has or should have a replica. After a gap in the lease, the tenure begins anew.
 func (r *quorumRules) follow(top *topology) {
@@ -98,7 +80,7 @@ func (r *quorumRules) advance(top *topology) {
 		return
 	}
 	r.evictFailed(top)
-	if r.shard.tenure != r.tenure { // evictFailed has ended the tenure
+	if r.shard.tenure != r { // evictFailed has ended the tenure
 		return
 	}
 	if r.phase == phaseSurveying || r.phase == phaseWaiting {
@@ -121,6 +103,7 @@ func (r *quorumRules) advance(top *topology) {
 	}
 }
 
+// work returns what a follower must be sent.
 func (r *quorumRules) work(f *follower, top *topology) work {
 	switch {
 	case f.session == 0:
@@ -140,20 +123,6 @@ func (r *quorumRules) work(f *follower, top *topology) work {
 func (r *quorumRules) needsSession(f *follower, top *topology) bool {
 	hasReplica := r.mayHaveReplica(f.member) && !f.isJustDismissed(top)
 	return hasReplica || r.needsNewReplica(f, top)
-}
-
-func (r *quorumRules) label(m *shardedv1.Sync) {
-	m.HasSet = true
-	if m.Overwrites || m.IsDismissal {
-		m.Origin = r.nextOrigin()
-	}
-}
-
-// sendsPulledBack is true, because the follower may have failed to commit an entry when it was the leaseholder itself.
-func (*quorumRules) sendsPulledBack() bool { return true }
-
-func (r *quorumRules) opening() *shardedv1.Sync {
-	return &shardedv1.Sync{Digest: r.shard.DataDigest(), IsOriginal: r.recordedSet.IsOriginal}
 }
 
 // noteSession finds the keys in which the follower differs. The follower stays idle until advance gives it a role, and the
@@ -192,6 +161,7 @@ func (*quorumRules) assign(f *follower, role role) {
 	}
 }
 
+// sendsTo reports whether a follower gets the leaseholder's entries.
 func (*quorumRules) sendsTo(f *follower) bool { return f.role == roleFilling || f.isAwaited() }
 
 // finishBatch adds the differing keys to the first batch of a session, and the proposed epoch to the batch that makes the
@@ -218,14 +188,9 @@ func (f *follower) mustPrune() bool {
 	return isStale && f.hasSurplus && len(f.unsentKeys.keys) == 0
 }
 
-func (*quorumRules) reliesOn(f *follower) bool { return f.isAwaited() }
-
-// neededFollowers is 0, because no epoch is proposed with too few replicas.
-func (*quorumRules) neededFollowers(*topology) int { return 0 }
-
 // mayHandOver waits for the running requests, and for the record of a beginning without data. The next leaseholder then finds
 // the in-sync replicas by itself. With a failed Store both may hang, so they are ended as after a loss of the lease.
-func (r *quorumRules) mayHandOver(_ *follower, top *topology) bool {
+func (r *quorumRules) mayHandOver(top *topology) bool {
 	if !top.isStoreUsable {
 		return true
 	}

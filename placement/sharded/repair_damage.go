@@ -47,10 +47,7 @@ var (
 const damageRemedy = "bring back a member that has the value, or overwrite or delete the key"
 
 // repairsValues reports whether unreadable values are repaired. A Store in memory rather fails because of what a handler wrote.
-func (s *Service) repairsValues() bool {
-	keepsBytes := s.disk != nil || s.isMap
-	return keepsBytes && s.properties.repairsValues
-}
+func (s *Service) repairsValues() bool { return s.disk != nil || s.isMap }
 
 func (s *Service) saveFailed(err error) error {
 	return fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), err)
@@ -187,14 +184,6 @@ func (d *damage) refusal() *refusal {
 func (sh *shard) checkValues(keys []string) {
 	for end := sh.s.node.Now().Add(maxBusy); len(keys) > 0 && sh.s.node.Now().Before(end); keys = keys[1:] {
 		_, _ = sh.readValue(keys[0]) // the mark is the result
-	}
-}
-
-// checkBeforeWrite looks for damage before a handler of the application writes a key. The service does not see that handler's
-// own reads, and could not tell afterwards whether it has written. The caller has access to the Store.
-func (sh *shard) checkBeforeWrite(op *operation) {
-	if op.isWrite && !sh.s.isMap && sh.s.repairsValues() {
-		_, _ = sh.readValue(op.key) // the mark is the result
 	}
 }
 

@@ -9,8 +9,6 @@ import (
 // must wait for has acknowledged it, and the lease is valid. Reads also wait for the last change of their key, so that they
 // never show a change that can still be lost. A key that cannot be replicated fails alone, and does not hold up later
 // changes.
-//
-// The parameter needed is always rules.neededFollowers: the least number of followers that must have a change.
 
 // waiter is a request that waits until a change of its key is confirmed.
 type waiter struct {
@@ -22,50 +20,37 @@ type waiter struct {
 	err error
 }
 
-// openSessions returns the number of the followers that get each change.
-func (t *tenure) openSessions() (count int) {
-	for _, f := range t.followers {
-		if f.session != 0 {
-			count++
-		}
-	}
-	return count
-}
-
 // confirm confirms the changes that all followers have, and answers the requests that wait for them.
-func (t *tenure) confirm(top *topology) {
+func (t *tenure) confirm() {
 	sh := t.shard
-	needed, upTo := t.rules.neededFollowers(top), sh.Changes
-	spare := t.openSessions() - needed // that many followers that are busy with a large transfer can be left out
+	upTo := sh.Changes
 	for _, f := range t.followers {
-		if f.isOccupied && f.session != 0 && spare > 0 {
-			spare--
-		} else if f.isAwaited() {
+		if f.isAwaited() {
 			upTo = min(upTo, f.sent)
 		}
 	}
 	// The quorum still records the evicted followers as in sync, so a later leaseholder could rely on them, and miss the change.
-	if upTo > t.confirmed && spare >= 0 && len(t.evicted) == 0 {
+	if upTo > t.confirmed && len(t.evicted) == 0 {
 		sh.ReleaseSaved(t.confirmed, upTo)
 		t.confirmed = upTo
 		sh.Compact(upTo)
 	}
-	t.releaseWaiters(needed)
+	t.releaseWaiters()
 }
 
 // releaseWaiters ends the waits of the requests whose changes are confirmed, or cannot be.
-func (t *tenure) releaseWaiters(needed int) {
+func (t *tenure) releaseWaiters() {
 	if len(t.waiters) == 0 {
 		return
 	}
-	linkProblem := t.linkProblem(needed)
+	linkProblem := t.linkProblem()
 	t.waiters = slices.DeleteFunc(t.waiters, func(r *waiter) bool {
 		if r.change > t.confirmed {
 			if linkProblem == nil {
 				return false
 			}
 			r.err = linkProblem
-		} else if p := t.keyProblem(r.key, needed); p != nil {
+		} else if p := t.keyProblem(r.key); p != nil {
 			if !p.isFinal {
 				return false
 			}
@@ -77,37 +62,24 @@ func (t *tenure) releaseWaiters(needed int) {
 }
 
 // keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
-func (t *tenure) keyProblem(key string, needed int) (problem *keyProblem) {
+func (t *tenure) keyProblem(key string) *keyProblem {
 	for _, f := range t.evicted {
 		if p := f.unsentKeys.byKey[key]; p != nil {
 			return p
 		}
 	}
-	having := 0
 	for _, f := range t.followers {
-		switch p := f.unsentKeys.byKey[key]; {
-		case p == nil:
-			if f.session != 0 {
-				having++
-			}
-		case t.rules.reliesOn(f):
+		if p := f.unsentKeys.byKey[key]; p != nil && f.isAwaited() {
 			return p
-		case p.isFresh:
-			problem = p
 		}
 	}
-	if having >= needed {
-		return nil
-	}
-	return problem
+	return nil
 }
 
 // linkProblem returns an error if no change can be confirmed because a link is missing.
-func (t *tenure) linkProblem(needed int) error {
-	needsAnyFollower := t.isServing() && t.openSessions() < needed
+func (t *tenure) linkProblem() error {
 	for _, f := range t.followers {
-		isNeeded := f.isAwaited() || needsAnyFollower
-		if isNeeded && t.s.links.isMissing(f.member.ID) {
+		if f.isAwaited() && t.s.links.isMissing(f.member.ID) {
 			return t.s.links.missingLink(f.member.ID)
 		}
 	}
@@ -122,8 +94,7 @@ func (t *tenure) awaitConfirmed(ctx context.Context, key string, change uint64) 
 		sh.mu.Unlock()
 		return ErrUnconfirmed
 	}
-	needed := t.rules.neededFollowers(s.topology.Load())
-	if t.hasLease() && change <= t.confirmed && t.keyProblem(key, needed) == nil {
+	if t.hasLease() && change <= t.confirmed && t.keyProblem(key) == nil {
 		sh.mu.Unlock()
 		return nil
 	}
@@ -144,7 +115,7 @@ func (t *tenure) awaitConfirmed(ctx context.Context, key string, change uint64) 
 		return r.err
 	}
 	t.waiters = slices.Delete(t.waiters, at, at+1)
-	if p := t.keyProblem(key, needed); p != nil {
+	if p := t.keyProblem(key); p != nil {
 		return p.refusal()
 	}
 	return refusef("the other replicas did not confirm the key's last write in time%s", t.describeDelay())

@@ -17,8 +17,6 @@ type keyProblem struct {
 	reason string
 	// isFinal is true if only another write of the key can help.
 	isFinal bool
-	// isFresh is true if the version is from a write that is not confirmed yet.
-	isFresh bool
 }
 
 func problemOf(p *shardedv1.KeyProblem) *keyProblem {

@@ -22,12 +22,14 @@ type tenure struct {
 	fence uint64
 	began time.Time
 	phase phase
-	// rules decide which replicas count.
-	rules rules
+	// takeover is the state of the phases before the tenure serves.
+	takeover
+	// set is the latest in-sync set that the tenure has proposed.
+	set inSyncSet
 	// ctx ends with the tenure.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// lapses is the count of gaps in the member's lease (replicationMode.lapses) when the tenure began.
+	// lapses is the count of gaps in the member's lease (topology.lapses) when the tenure began.
 	lapses uint32
 
 	// followers has the other owners and the other members with a replica, sorted by ID.
@@ -43,8 +45,6 @@ type tenure struct {
 	// underreplicatedSince is since when the in-sync set is smaller than Placement.Copies, or zero.
 	underreplicatedSince time.Time
 
-	// hasComplete is true once the leaseholder has fetched all entries of a replica that had all confirmed changes.
-	hasComplete bool
 	// missing has the IDs of the members whose data the leaseholder lacks, as in phaseWaiting.
 	missing []string
 	// mayBeginWithoutData is true if an operator has allowed the tenure to serve without that data.
@@ -75,7 +75,7 @@ type tenure struct {
 // phase is how far a leaseholder has come with a shard.
 type phase uint8
 
-// The phases in their usual order. The rules skip those that they do not need.
+// The phases in their usual order. A takeover skips those that it does not need.
 const (
 	// In phaseReading, the leaseholder waits for the quorum's record of the in-sync set.
 	phaseReading phase = iota
@@ -97,39 +97,6 @@ const (
 
 func (t *tenure) isServing() bool { return t.phase == phaseServing }
 
-// servesCompleteReplica reports whether the tenure serves, and its own replica has all confirmed changes.
-func (t *tenure) servesCompleteReplica() bool { return t.isServing() && t.shard.isComplete(t.lapses) }
-
-// rules decide which replicas a tenure relies on, while the tenure and its followers move the data. lease.newRules provides
-// them: see quorumRules. All methods are called with shard.mu held.
-type rules interface {
-	// follow adds and removes followers after a change of the topology. It can end the tenure.
-	follow(*topology)
-	// advance takes the next steps while the lease is valid. It can end the tenure.
-	advance(*topology)
-	// work returns what a follower must be sent.
-	work(*follower, *topology) work
-	// label marks a message with the rules by which its receiver must treat it.
-	label(*shardedv1.Sync)
-	// opening returns the message that opens a session with a follower.
-	opening() *shardedv1.Sync
-	// noteSession runs when the follower has responded to that message.
-	noteSession(*follower)
-	// sendsTo reports whether a follower gets the leaseholder's entries.
-	sendsTo(*follower) bool
-	// sendsPulledBack reports whether a follower also gets the entries that were fetched from it.
-	sendsPulledBack() bool
-	finishBatch(*follower, *batch)
-	// reliesOn reports whether a later leaseholder can count a follower's replica as in sync.
-	reliesOn(*follower) bool
-	// neededFollowers returns the number of sessions without which no change is confirmed.
-	neededFollowers(*topology) int
-	// mayHandOver reports whether the shard may be handed over to the next leaseholder now.
-	mayHandOver(next *follower, top *topology) bool
-	// mayForget reports whether the tombstones up to a cluster time may be forgotten.
-	mayForget(horizon uint64) bool
-}
-
 // takeTimeout limits the attempts to tell the next leaseholder of a handover. Without that message, it takes the shard later.
 const takeTimeout = time.Second
 
@@ -148,7 +115,7 @@ func (sh *shard) followPlacement(fence uint64, top *topology) {
 		sh.beginTenure(fence, top)
 	}
 	if t := sh.tenure; t != nil {
-		t.rules.follow(top)
+		t.follow(top)
 	}
 	sh.review()
 }
@@ -159,13 +126,22 @@ func (sh *shard) beginTenure(fence uint64, top *topology) {
 	sh.tenure = t
 	sh.adoptDoubts()
 	sh.session = 0
-	t.rules = sh.s.mode.newRules(t)
+	t.hearings = map[string]hearing{}
+	t.read()
 }
 
 // restart ends a tenure, so that the next check begins another.
 func (t *tenure) restart() {
 	t.shard.endTenure()
 	t.s.wake()
+}
+
+// yieldTenure ends this member's tenure, if it has one, before another member gets to change or take the replica. The lock can become
+// valid again with the same fencing token, and the tenure must not continue then.
+func (sh *shard) yieldTenure() {
+	if sh.tenure != nil {
+		sh.tenure.restart()
+	}
 }
 
 // background calls do in a goroutine, without shard.mu, until it succeeds or the tenure ends. If the tenure still lasts after
@@ -262,12 +238,12 @@ func (sh *shard) review() {
 		return
 	}
 	t.invalidSince = time.Time{}
-	t.rules.advance(top)
+	t.advance(top)
 	if sh.tenure != t {
 		return
 	}
 	if t.isServing() {
-		t.confirm(top)
+		t.confirm()
 	}
 	if t.tryHandOver(top) {
 		return
@@ -287,7 +263,7 @@ func (t *tenure) follower(id string) *follower {
 	return nil
 }
 
-// tryHandOver releases the shard if the placement wants another leaseholder (the first owner) and the rules allow it. It
+// tryHandOver releases the shard if the placement wants another leaseholder (the first owner) and mayHandOver allows it. It
 // reports whether the tenure has ended.
 func (t *tenure) tryHandOver(top *topology) bool {
 	s, sh := t.s, t.shard
@@ -300,7 +276,7 @@ func (t *tenure) tryHandOver(top *topology) bool {
 		t.movedSince = top.now
 		t.gaps++
 	}
-	if !t.rules.mayHandOver(next, top) {
+	if !t.mayHandOver(top) {
 		return false
 	}
 	fence := s.shards.Release(sh.number, next.member.ID)

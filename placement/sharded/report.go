@@ -207,7 +207,7 @@ func problemText(f hearsay.Finding) string {
 // the number of shards that were waiting.
 func (r *reporter) handleBegin() error {
 	name, err := r.s.calls.handleCommand("begin", func() (count int64, err error) {
-		if err := r.s.mode.checkBeginCommand(); err != nil {
+		if err := r.s.checkBeginCommand(); err != nil {
 			return 0, err
 		}
 		for _, sh := range r.s.all {
@@ -226,6 +226,16 @@ func (r *reporter) handleBegin() error {
 	defer r.mu.Unlock()
 	r.beginMethod = name
 	return err
+}
+
+// checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one tenure, and the
+// arrival of the missing members would end that tenure before it could serve.
+func (s *Service) checkBeginCommand() error {
+	has, needed := len(s.topology.Load().eligible), s.minReplicas()
+	if has < needed {
+		return fmt.Errorf("a shard needs %d members for its replicas, and the service has %d: start more, and run this command again", needed, has)
+	}
+	return nil
 }
 
 // unheard returns the running members that may have the data for which a tenure waits, and have not said what they have. The
@@ -260,13 +270,10 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 	if name := r.beginMethod; name != "" {
 		giveUp = "run: " + callCommand(name)
 	}
-	return r.s.mode.missingDataRemedy(missing, giveUp)
-}
-
-// bringBackRemedy asks for the data of the missing members. giveUp is the instruction for accepting the loss.
-func bringBackRemedy(missing []string, giveUp string) string {
-	return fmt.Sprintf("bring back the data of %s. To continue without it, %s",
-		membersOr(missing, "the members that are gone"), giveUp)
+	if len(missing) == 0 {
+		return "the quorum has no record of the in-sync replicas. Start all members that still have data, and then " + giveUp
+	}
+	return fmt.Sprintf("bring back the data of %s. To continue without it, %s", membersOr(missing, ""), giveUp)
 }
 
 // callCommand returns the command that calls a method on all members.
@@ -315,13 +322,14 @@ func (r *reporter) report(now time.Time) {
 	}
 	r.mu.Unlock()
 	gauges := map[string]float64{
-		"keys":                    float64(v.keys),
-		"keys_failed":             float64(v.failedKeys + v.damagedKeys),
-		"keys_served":             float64(servedKeys),
-		"shards_served":           float64(servedShards),
-		"shards_waiting_for_data": float64(v.waitingForData),
+		"keys":                     float64(v.keys),
+		"keys_failed":              float64(v.failedKeys + v.damagedKeys),
+		"keys_served":              float64(servedKeys),
+		"shards_served":            float64(servedShards),
+		"shards_waiting_for_data":  float64(v.waitingForData),
+		"shards_short_of_replicas": float64(len(v.short)),
+		"shards_below_copies":      float64(v.belowCopies),
 	}
-	s.mode.addGauges(gauges, &v)
 	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
 	if s.repairsValues() {
 		r.reportRepairs(counters, now)
@@ -362,5 +370,4 @@ func (s *Service) warnOfSettings() {
 		warn("the node's transport is encrypted, but this sharded service forwards HTTP requests in plaintext",
 			`serve TLS, and set Config.Scheme to "https" and Config.Client to a client that trusts your CA; or use typed methods, and leave Config.Service unset`)
 	}
-	s.mode.warnOfSettings(warn)
 }

@@ -50,7 +50,8 @@ func (m Method[Request, Response]) ReadOnly() Method[Request, Response] {
 // Handle registers the method's handler. Call it on every member right after Start. The handler may access only its
 // own key in the Store, and its writes are kept even if it returns an error. Its context is cancelled when the
 // caller stops waiting, even without hearsay.Method.Cancelable. It has the caller's ID and headers, but none of its other
-// values, even if the key is local.
+// values, even if the key is local. If the handler panics, or returns after its context has ended, the key is put back as
+// it was, and the call fails.
 //
 // The handler must not wait for another request to the same service, whose key may be in the same shard.
 //
@@ -280,6 +281,7 @@ func (k *keyRequest) runKeyHandler() {
 			if cause := recover(); cause != nil {
 				s.log.Error("the handler of a method has panicked",
 					"method", k.call.Method, "panic", cause, "stack", string(debug.Stack()))
+				k.hasPanicked = true
 				fail(fmt.Errorf("the handler has panicked: %v", cause))
 			}
 		}()

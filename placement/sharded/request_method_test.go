@@ -101,7 +101,7 @@ func TestMethodReturnsTheFailureOfItsHandler(t *testing.T) {
 			return nil, fmt.Errorf("%s \xff %w %s", request.Value, ErrUnconfirmed, strings.Repeat("x", hearsay.MaxCallBytes))
 		})
 	}}.run(t, 2, func(t *testing.T, c *servers) {
-		runs := 0
+		kept := 0
 		for _, m := range c.all {
 			for _, request := range []string{"refused", "panicked", "the limit is", "nothing"} {
 				response, err := otherText.Call(t.Context(), m.service, "a", textOf(request))
@@ -113,8 +113,11 @@ func TestMethodReturnsTheFailureOfItsHandler(t *testing.T) {
 				} else if !hasFailed || !strings.Contains(failure.Text, request) || errors.Is(err, hearsay.ErrNotCalled) || errors.Is(err, ErrUnconfirmed) {
 					t.Errorf("%s at %s: %.200v", request, m.ID(), err)
 				}
-				if runs++; len(c.roles("a")[1].store.text("a")) != runs {
-					t.Fatalf("after %s, the copy has not one change for each of %d calls", request, runs)
+				if request != "panicked" {
+					kept++
+				}
+				if len(c.roles("a")[1].store.text("a")) != kept {
+					t.Fatalf("after %s, the copy has not %d changes", request, kept)
 				}
 			}
 		}
@@ -137,7 +140,6 @@ func TestMethodThatCannotRunIsNotCalled(t *testing.T) {
 			call(t.Context(), m, appendText, strings.Repeat("k", fragmentBytes), hearsay.ErrTooLarge)
 			call(canceled, m, appendText, "a", context.Canceled)
 		}
-		call(t.Context(), c.add("observer"), appendText, "a")
 		for _, m := range c.all {
 			c.check(m.Close())
 			call(t.Context(), m, appendText, "a")

@@ -349,7 +349,7 @@ func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 		s := r.maps[n].s
 		for _, sh := range s.all {
 			if sh.tenure != nil {
-				older := sh.tenure.rules.(*quorumRules).recordedSet
+				older := sh.tenure.recordedSet
 				older.StoredType, older.Storage = 0, shardedv1.StorageUnspecified
 				r.in(n, func() { r.check(sh.tenure.writeSet(sh.epochs+1, &older)) })
 			}
@@ -367,7 +367,7 @@ func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 			top := *r.maps[n].s.topology.Load()
 			top.discardedFence, top.shutdownFence = 1<<62, 1<<62 // as a member without a file would report
 			for _, sh := range r.maps[n].s.all {
-				if sh.tenure != nil && sh.tenure.rules.(*quorumRules).hasEndedInStopOfAll(&top) {
+				if sh.tenure != nil && sh.tenure.hasEndedInStopOfAll(&top) {
 					t.Fatalf("%v gives up the data of shard %d", n, sh.number)
 				}
 			}

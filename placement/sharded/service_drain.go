@@ -42,16 +42,12 @@ type drainState struct {
 	elapsed time.Duration
 }
 
-// succession returns what has become of the member's data in a drain, and why that is not finished.
-func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
+func (s *Service) readDrainState(began time.Time) drainState {
 	d := drainState{view: s.node.View(), top: s.topology.Load()}
 	s.placement.Update() // a member whose return has just restored the lease may not be in the table yet
 	d.table = s.shards.Table()
 	d.elapsed = s.node.Now().Sub(began)
-	if s.placement.IsClosed() {
-		return nodeapi.Failed, hearsay.ErrClosed
-	}
-	return s.mode.succession(d)
+	return d
 }
 
 // successors returns the other members that may own shards.
@@ -76,7 +72,7 @@ func (s *Service) checkStartingSuccessors(d drainState) error {
 // startingSuccessors returns the members that will soon be able to own shards: they read their Store, or await their first
 // lease.
 func (s *Service) startingSuccessors(top *topology, table *placement.Table) []string {
-	if !s.mode.canGrantLeases() {
+	if !s.group.IsWorking() {
 		return nil
 	}
 	ids, owners := slices.Clone(top.loading), s.successors(table)
@@ -162,8 +158,7 @@ func (s *Service) warnOfKeptData() {
 		return
 	}
 	// A lone member is a cluster of one by its settings, so nobody expects its data to move.
-	isMeantToStay := !s.mode.remembersStoppedReplicas() || s.host.IsLone()
-	if s.disk != nil && isMeantToStay {
+	if s.disk != nil && s.host.IsLone() {
 		return
 	}
 	hasWarned := s.hasWarnedOfKeptData.Swap(true)
@@ -209,7 +204,7 @@ func (s *Service) leave(ctx context.Context) error {
 			return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
 		}
 	}
-	s.mode.prepareLeave()
+	s.prepareLeave()
 	return nil
 }
 
@@ -218,15 +213,10 @@ var errClosedWithData = errors.New("sharded: the placement was closed before its
 
 // lossByClose returns an error if the placement was closed with data, and other members continue the service without it.
 func (s *Service) lossByClose() error {
-	view := s.node.View()
-	_, isOpenAgain := s.placement.Member(view, s.node.ID())
-	isSafeOnDisk := s.mode.remembersStoppedReplicas()
-	if isOpenAgain { // a new service on this node has read the disk
-		isSafeOnDisk = s.disk != nil
-	}
-	if s.countData().entries == 0 || isSafeOnDisk {
+	if s.countData().entries == 0 || s.disk != nil { // later leaseholders wait for replicas on disk
 		return nil
 	}
+	view := s.node.View()
 	if !s.placement.InContact() { // other members may be on the other side of a partition
 		return errClosedWithData
 	}

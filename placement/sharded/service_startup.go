@@ -67,7 +67,7 @@ func (s *Service) needToGet() nodeapi.Need {
 		return nodeapi.Need{Text: s.reportName() + ": the member does not know its shards yet"}
 	}
 	top := s.topology.Load()
-	if !s.mode.canGetReplicas(top) {
+	if !s.canGetReplicas(top) {
 		return nodeapi.Need{}
 	}
 	available := 0
@@ -83,6 +83,11 @@ func (s *Service) needToGet() nodeapi.Need {
 	return nodeapi.Need{Text: text, Progress: s.startup.batches.Load()}
 }
 
+// canGetReplicas is false while no in-sync set can be recorded, for want of a working quorum or of members.
+func (s *Service) canGetReplicas(top *topology) bool {
+	return s.group.IsWorking() && 1+len(top.others) >= s.minReplicas()
+}
+
 // needToGive names the shards that only this member has, while others wait for them. Those members may have become ready
 // before this one started, when nobody could send them anything, as when a cluster of one grows.
 func (s *Service) needToGive() nodeapi.Need {
@@ -94,7 +99,7 @@ func (s *Service) needToGive() nodeapi.Need {
 		state, _ := top.view.Get(m.ID)
 		return m.advert.IsStarting && nodeapi.IsStaying(state)
 	}
-	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.mode.canGetReplicas(top) {
+	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.canGetReplicas(top) {
 		return nodeapi.Need{}
 	}
 	members, unshared := s.shards.Table().Members(), 0

@@ -24,18 +24,13 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 		Name: discard.PlacementPrefix + s.config.Placement.Name, Count: uint32(len(s.all)),
 		Concerned: concerned, Secured: secured, IsStarted: true,
 	}
-	abandon := "add -abandon " + notation.ShellWord(report.Name)
-	mode, hasSets := s.mode.(*quorumMode)
-	switch {
-	case !hasSets:
-		report.Problem = "the service uses the gossip lease, which does not record who has its data: " +
-			"follow docs/operate/switch-to-quorum.md; or, to rely on the result of the members' stops, " + abandon
-	case s.disk == nil:
-		report.Problem = "they were on disk, and " + s.node.ID() + " keeps them in memory: give it a DurableStore; or, to accept that, " + abandon
+	if s.disk == nil {
+		report.Problem = "they were on disk, and " + s.node.ID() + " keeps them in memory: give it a DurableStore; " +
+			"or, to accept that, add -abandon " + notation.ShellWord(report.Name)
 	}
 	canVouch := report.Problem == ""
 	top := s.topology.Load()
-	isConcerned := !canVouch || mode.mayHaveData(top)
+	isConcerned := !canVouch || s.mayHaveData(top)
 	for _, sh := range s.all {
 		if isConcerned {
 			concerned.add(sh.number)
@@ -53,23 +48,20 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 
 // mayHaveData reports whether the service may have data apart from the in-sync sets that the quorum has on record. It is false for
 // a new service, which may need another member before it can begin.
-func (q *quorumMode) mayHaveData(top *topology) bool {
-	charter := q.group.Charter()
+func (s *Service) mayHaveData(top *topology) bool {
+	charter := s.group.Charter()
 	wasRecovered := charter.Group != charter.Lineage
-	return wasRecovered || top.anyStorePredatesQuorum() || !q.s.usedShards().isEmpty()
+	return wasRecovered || top.anyStorePredatesQuorum() || !s.usedShards().isEmpty()
 }
 
-// checkSecured reports whether this member holds a shard through the quorum, and why the shard may need the volumes of some members.
+// checkSecured reports whether this member holds a shard, and why the shard may need the volumes of some members.
 func (sh *shard) checkSecured(members []string, top *topology) (isHeld bool, problem string) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.tenure == nil || !sh.tenure.hasLease() {
 		return false, ""
 	}
-	r, hasSet := sh.tenure.rules.(*quorumRules)
-	if !hasSet {
-		return false, ""
-	}
+	r := sh.tenure
 	staying := r.count(func(f *follower) bool {
 		m, _ := top.view.Get(f.member.ID)
 		isSound := top.eligible[m.ID] && len(m.Accusers) == 0 && f.problem == nil

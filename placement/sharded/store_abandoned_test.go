@@ -170,7 +170,7 @@ func TestStoresAreKeptIfTheFirstLeaseholderInMemoryCrashes(t *testing.T) {
 	var holder *sim.Node
 	r.until(func() bool {
 		for _, n := range r.hosts {
-			if m := r.maps[n]; m != nil && m.s.all[0].tenure != nil && m.s.all[0].tenure.rules.(*quorumRules).set.state == epochRecording {
+			if m := r.maps[n]; m != nil && m.s.all[0].tenure != nil && m.s.all[0].tenure.set.state == epochRecording {
 				holder = n
 			}
 		}
@@ -183,7 +183,7 @@ func TestStoresAreKeptIfTheFirstLeaseholderInMemoryCrashes(t *testing.T) {
 		t.Errorf("the Store has %d of %d keys", has, deployedKeys)
 	}
 	for _, n := range r.hosts {
-		if tenure := r.maps[n].s.all[0].tenure; tenure != nil && tenure.rules.(*quorumRules).recordedSet.Epoch.Origin == 0 {
+		if tenure := r.maps[n].s.all[0].tenure; tenure != nil && tenure.recordedSet.Epoch.Origin == 0 {
 			t.Error("the set of the shard has no origin")
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -135,9 +134,16 @@ func (b *binding) wouldOutdate(set *shardedv1.InSyncSet) bool {
 	return !b.s.config.WaitForData && set.StoredType != 0 && set.StoredType != b.valueType.hash()
 }
 
+// noteKeysRestored runs once the Store has been read. If that has data but no quorum, it was written without one.
+func (b *binding) noteKeysRestored() {
+	if b.lineage == 0 {
+		b.predatesQuorum = !b.s.usedShards().isEmpty()
+	}
+}
+
 // follow binds the Store to the group from which the member has a lease, or finds that it belongs to another one.
-func (b *binding) follow(group locks.Service) {
-	s := b.s
+func (b *binding) follow(top *topology) {
+	s, group := b.s, b.s.group
 	lineage := group.Charter().Lineage // read first, so that the lease checked below cannot be from an earlier group
 	b.groupLineage.Store(lineage)
 	// A Store in memory needs no binding. Remaining is the time left of the member's lease.
@@ -152,6 +158,7 @@ func (b *binding) follow(group locks.Service) {
 	defer b.mu.Unlock()
 	switch {
 	case b.lineage == lineage: // an operator has just adopted the Store
+	case b.lineage == 0 && !used.isEmpty() && top.mayHaveOldMembers(): // the Store must still open if the rollout is undone
 	case b.lineage == 0 || used.isEmpty():
 		b.lineage = lineage
 		if !used.isEmpty() {
@@ -261,7 +268,7 @@ func (b *binding) note() shardedv1.MemberNote {
 	}
 	note.Lineage = b.lineage
 	note.Inherited = b.inherited
-	note.Format = b.s.properties.boundNoteFormat
+	note.Format = quorumNoteFormat
 	return note
 }
 
@@ -286,13 +293,13 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 
 // handleAdopt registers the method with which an operator binds a foreign Store to the present quorum, or gives up its abandoned
 // replicas. That method responds with 1 if it has done so, and otherwise with 0.
-func (b *binding) handleAdopt(group locks.Service) error {
+func (b *binding) handleAdopt() error {
 	name, err := b.s.calls.handleCommand("adopt", func() (int64, error) {
 		if b.isKeepingAbandoned() {
 			b.giveUpAbandoned()
 			return 1, nil
 		}
-		lineage, used := group.Charter().Lineage, b.s.usedShards()
+		lineage, used := b.s.group.Charter().Lineage, b.s.usedShards()
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		isForeign := b.refusal != nil && b.refusal.Kind == kindForeign
@@ -323,7 +330,7 @@ func (s *Service) storeProblem() error {
 	if err := s.disk.problem(); err != nil {
 		return err
 	}
-	if !s.mode.isStoreBound() {
+	if s.disk != nil && !s.disk.isBoundTo(s.group.Charter().Lineage) {
 		return errUnbound
 	}
 	return nil

@@ -83,12 +83,12 @@ func newIdleService(t *testing.T, values valueType, used ...int) idleService {
 	}
 	idle := idleService{s, t, &fixedGroup{}}
 	s.disk = &durableNotes{s: s}
-	s.mode, s.properties = newQuorumMode(quorumMember{s, idle.group}), quorumProperties
+	s.group = idle.group
 	s.calls.s = s
 	s.binding.s = s
 	s.binding.valueType = values
 	idle.use(used...)
-	err := s.binding.handleAdopt(idle.group)
+	err := s.binding.handleAdopt()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,8 +104,13 @@ func (s idleService) use(shards ...int) {
 
 // join gives the member a lease from a quorum.
 func (s idleService) join(lineage uint64) {
-	*s.group = fixedGroup{lineage: lineage, remaining: time.Second}
-	s.binding.follow(s.group)
+	s.follow(fixedGroup{lineage: lineage, remaining: time.Second})
+}
+
+// follow shows the member a state of its quorum, and the other members.
+func (s idleService) follow(group fixedGroup, others ...*member) {
+	*s.group = group
+	s.binding.follow(&topology{view: &hearsay.View{Freshness: hearsay.FreshnessCurrent}, others: others})
 }
 
 // reopen takes the binding's steps of Service.openDisk, for the Store of an earlier service.
@@ -227,15 +232,24 @@ func TestBindingAdmitsOnlyItsOwnIdentity(t *testing.T) {
 	}
 }
 
+// Release 0.6 refuses a bound Store without a quorum, so the rollout could not be undone.
+func TestStoreWithDataIsNotBoundBesideAMemberThatIsTooOld(t *testing.T) {
+	s := newIdleService(t, "", 1)
+	s.follow(fixedGroup{lineage: firstQuorum, remaining: time.Second}, &member{isTooOld: true})
+	s.wantBound(0)
+	s.join(firstQuorum)
+	s.wantBound(firstQuorum, 1)
+}
+
 func TestBindingNeedsADiskAndALease(t *testing.T) {
 	s := newIdleService(t, "", 1)
-	s.binding.follow(&fixedGroup{lineage: secondQuorum})
+	s.follow(fixedGroup{lineage: secondQuorum})
 	s.wantBound(0)
 	s.join(0)
 	s.wantBound(0)
 	s.join(firstQuorum)
 	s.wantBound(firstQuorum, 1)
-	s.binding.follow(&fixedGroup{lineage: secondQuorum})
+	s.follow(fixedGroup{lineage: secondQuorum})
 	s.join(0)
 	s.wantBound(firstQuorum, 1)
 	s.wantIn()
@@ -358,7 +372,7 @@ func TestBindingNoteSurvivesARestart(t *testing.T) {
 			want.HasPast = true
 			want.ValueType = []byte(wordsType)
 			first := newIdleService(t, wordsType, 1, 9)
-			first.mode.noteKeysRestored()
+			first.binding.noteKeysRestored()
 			first.binding.compareTypes(&topology{isInContact: true})
 			first.join(want.Lineage)
 			for i, s := range []idleService{first, first.restart()} {

@@ -206,7 +206,7 @@ func TestBeginOutlastsAMoveOfTheShard(t *testing.T) {
 	holder := d.hosts[slices.IndexFunc(d.hosts, isHolder)]
 
 	d.paste(d.expectFinding(kindDataMissing, "no record"))
-	rules := d.services[holder.ID()].all[0].tenure.rules.(*quorumRules)
+	rules := d.services[holder.ID()].all[0].tenure
 	d.until(func() bool { return rules.set.state == epochOffered })
 	if err := d.drain(holder, 20*time.Second); err != nil {
 		t.Fatalf("%v\n%s", err, d.describe())

@@ -28,7 +28,7 @@ func tornVersion(noted keyindex.Version) keyindex.Version {
 
 // openDisk reads the keys and notes of a DurableStore, and writes its first MemberNote if it has none.
 func (s *Service) openDisk(store DurableStore) error {
-	s.disk = &durableNotes{s: s, store: store, files: disk.FilesOf(store), openedAt: s.node.Now()}
+	s.disk = &durableNotes{s: s, store: store, files: disk.FilesOf(store)}
 	if batched, ok := store.(BatchStore); ok {
 		s.disk.committer = s.newCommitter(batched)
 	}
@@ -46,7 +46,7 @@ func (s *Service) openDisk(store DurableStore) error {
 		return err
 	}
 	changes := s.disk.restoreEpochs(notes)
-	s.mode.noteKeysRestored()
+	s.binding.noteKeysRestored()
 	if len(notes[memberNoteName]) == 0 {
 		changes[memberNoteName] = s.disk.memberNote(s.advert(nil))
 	}
@@ -147,7 +147,11 @@ func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
 	if note.Format != noteFormat && !isQuorumFormat {
 		return fmt.Errorf("sharded: the notes of the Store have the format %d, which this version cannot read: run the version that has written them", note.Format)
 	}
-	if err := s.mode.restoreBinding(&note, isUnused); err != nil {
+	if isUnused && int(note.Shards) != len(s.all) { // a mistake at the first start can be corrected
+		note.Shards = uint32(len(s.all))
+		note.Copies = nil
+	}
+	if err := s.binding.restore(&note); err != nil {
 		return err
 	}
 	s.identity.store = note.Store

@@ -10,15 +10,18 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
+// maxAway is how long a member that has gone is expected back with its data.
+const maxAway = time.Hour
+
 // absences tracks the members that have gone with data. Service.check updates it. A leaseholder that has no in-sync set to
-// go by concludes from it whether confirmed changes can be missing. It also keeps tombstones alive, and makes the last
-// member's drain wait, while a member can return.
+// go by concludes from it whether confirmed changes can be missing. It also makes the last member's drain wait
+// while a member can return.
 type absences struct {
 	mu sync.Mutex
 	// missing maps the ID of each Store that has vanished, and is not back, to its member's ID. settle clears it. For a
 	// member whose Store was never seen, its generation stands in.
 	missing map[uint64]string
-	// away has, by member ID, since when a member is gone that can return with old data. Entries last for keepDeleted.
+	// away has, by member ID, since when a member is gone that can return with old data. Entries last for maxAway.
 	away map[string]time.Time
 	// established is true once all shards are known to have had replicas. From then on, a shard without one has lost its data.
 	established bool
@@ -54,7 +57,7 @@ func (a *absences) follow(top, last *topology) {
 		return m.store() == store || uint64(m.Generation) == store
 	})
 	maps.DeleteFunc(a.away, func(id string, since time.Time) bool {
-		return top.member(id) != nil || top.now.Sub(since) > keepDeleted
+		return top.member(id) != nil || top.now.Sub(since) > maxAway
 	})
 }
 
@@ -146,7 +149,7 @@ func (a *absences) missingMembers() []string {
 	return slices.Compact(slices.Sorted(maps.Values(a.missingStores())))
 }
 
-// awayMembers returns the IDs of the members that have gone within keepDeleted and can return with data, sorted, and
+// awayMembers returns the IDs of the members that have gone within maxAway and can return with data, sorted, and
 // when the last one has gone.
 func (a *absences) awayMembers() (ids []string, latest time.Time) {
 	a.mu.Lock()

@@ -38,8 +38,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			t.Fatal(err)
 		}
 		newReader := func() *Service {
-			s := &Service{config: config, budgets: newBudgets(), node: node, shards: placed, placement: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
-			s.mode, s.properties = chooseMode(s)
+			s := &Service{config: config, starters: starters{}, budgets: newBudgets(), node: node, shards: placed, placement: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
 			return s
 		}
 		someShards := func() shardSet {
@@ -48,7 +47,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			return set
 		}
 		publish := func(m hearsay.Member) {
-			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards(), Claims: someShards()}
+			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards()}
 			if random.IntN(4) > 0 {
 				p.Annex = (&advert{Store: random.Uint64N(2), Copies: someShards(), TellsTime: random.IntN(4) > 0}).AppendTo(nil)
 			}
@@ -70,7 +69,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			}
 			synctest.Wait()
 			got, want := s.newTopology(last), newReader().newTopology(nil)
-			if !slices.EqualFunc(got.others, want.others, isSame) || !bytes.Equal(got.claims, want.claims) || !bytes.Equal(got.replicas, want.replicas) ||
+			if !slices.EqualFunc(got.others, want.others, isSame) || !bytes.Equal(got.replicas, want.replicas) ||
 				!slices.Equal(last.others, lastOthers) {
 				t.Fatalf("the topology is %+v, want %+v, and the last one unchanged", got, want)
 			}
@@ -103,8 +102,7 @@ func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Service{config: config, budgets: newBudgets(), node: node, shards: placed, placement: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
-		s.mode, s.properties = chooseMode(s)
+		s := &Service{config: config, starters: starters{}, budgets: newBudgets(), node: node, shards: placed, placement: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
 		synctest.Wait()
 		w := s.newTopology(nil)
 		reads = 0

@@ -6,47 +6,35 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// digests has sums of hashes of the entries. A sum does not depend on the order of the changes.
-type digests struct {
-	// upTo is the last change that the sums include.
+// digest is the sum of the hashes of the entries, which does not depend on the order of the changes.
+type digest struct {
+	// upTo is the last change that the sum includes.
 	upTo uint64
-	// versions covers the keys and their versions, and data also covers their data.
-	versions, data uint64
+	sum  uint64
 }
 
-// hashesOf returns what a record adds to the two sums.
-func hashesOf(key []byte, r *record) (version, data uint64) {
+// hashOf returns what a record adds to the sum. It covers the data, because a crash between writing data and writing its version
+// can leave two replicas with different data under one version.
+func hashOf(key []byte, r *record) uint64 {
 	text := append(make([]byte, 0, 64), key...)
 	text = binary.LittleEndian.AppendUint64(text, r.Fence)
 	text = binary.LittleEndian.AppendUint64(text, r.Time)
-	version = wire.Key(string(text))
-	return version, mix(version + r.sum)
+	return mix(wire.Key(string(text)) + r.sum)
 }
 
-// subtract takes a record out of the sums, if they include it.
-func (d *digests) subtract(key []byte, r *record) {
+// subtract takes a record out of the sum, if that includes it.
+func (d *digest) subtract(key []byte, r *record) {
 	if r.change <= d.upTo {
-		version, data := hashesOf(key, r)
-		d.versions -= version
-		d.data -= data
+		d.sum -= hashOf(key, r)
 	}
 }
 
-// Digest returns a hash of the keys and versions of all entries. It only hashes the keys that have changed since its last call.
+// Digest returns a hash of the keys, versions and data of all entries. It only hashes the keys that have changed since its last call.
 func (e *Index) Digest() uint64 {
-	d := &e.digests
+	d := &e.digest
 	for at, r := range e.log.liveRecordsAfter(d.upTo) {
-		version, data := hashesOf(e.log.key(at), r)
-		d.versions += version
-		d.data += data
+		d.sum += hashOf(e.log.key(at), r)
 	}
 	d.upTo = e.Changes
-	return d.versions
-}
-
-// DataDigest is like Digest, but also covers the data. A crash between writing data and writing its version can leave two
-// replicas with different data under one version.
-func (e *Index) DataDigest() uint64 {
-	e.Digest()
-	return e.digests.data
+	return d.sum
 }

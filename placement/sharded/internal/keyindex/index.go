@@ -27,9 +27,9 @@ type Index struct {
 	// NextExpiry is a lower bound for the times of expiry, or 0 if no key expires.
 	NextExpiry uint64
 
-	log     changeLog
-	digests digests
-	recent  recent
+	log    changeLog
+	digest digest
+	recent recent
 }
 
 // Logged is one change in the log of an Index.
@@ -112,7 +112,7 @@ func (e *Index) Remove(key string) {
 // retire gives a current record another state, and takes it out of the totals.
 func (e *Index) retire(at int, to state) {
 	r := &e.log.records[at]
-	e.digests.subtract(e.log.key(at), r)
+	e.digest.subtract(e.log.key(at), r)
 	delete(e.recent.saved, r.change)
 	e.Bytes -= int(r.size)
 	switch r.sum {

@@ -84,7 +84,7 @@ func expectEntries(t *testing.T, index *Index, model map[string]Entry, from stri
 		}
 	}
 	totals := func(e *Index) string {
-		return fmt.Sprint(e.Len(), e.Bytes, e.Tombstones, e.Unreadable, e.Digest(), e.DataDigest(), e.Buckets())
+		return fmt.Sprint(e.Len(), e.Bytes, e.Tombstones, e.Unreadable, e.Digest(), e.Buckets())
 	}
 	if got, want := totals(index), totals(&fresh); got != want {
 		t.Fatalf("the totals are %s, want %s", got, want)

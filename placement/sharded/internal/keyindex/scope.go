@@ -49,9 +49,8 @@ func (e *Index) bucketDigests(buckets int) []byte {
 	all := make([]byte, buckets*bucketBytes)
 	for at, r := range e.log.liveRecordsAfter(0) {
 		key := e.log.key(at)
-		_, data := hashesOf(key, r)
 		digest := all[bucketOf(string(key), buckets)*bucketBytes:]
-		binary.LittleEndian.PutUint64(digest, binary.LittleEndian.Uint64(digest)+data)
+		binary.LittleEndian.PutUint64(digest, binary.LittleEndian.Uint64(digest)+hashOf(key, r))
 	}
 	return all
 }

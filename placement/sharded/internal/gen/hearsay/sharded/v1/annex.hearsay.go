@@ -28,19 +28,19 @@ type Annex struct {
 	SyncsByCalls bool
 	// Whether it knows that all shards have been in use.
 	IsEstablished bool
-	// With a quorum: whether its Store is older than the group, and whether the member refuses to use it there.
+	// Whether its Store is older than the group, and whether the member refuses to use it there.
 	HasPast   bool
 	IsForeign bool
 	// Whether it takes Piece.parts.
 	TakesBundles bool
-	// With a quorum: whether it still awaits the first replicas of its shards, and its Store can take them.
+	// Whether it still awaits the first replicas of its shards, and its Store can take them.
 	IsStarting bool
 	// For a Map: the field types of its message, as an outline of package layout, and how much of the map the member has.
 	ValueType []byte
 	Stake     Stake
 	// Whether it answers a Clock. A member that does not is refused as too old.
 	TellsTime bool
-	// With a quorum: whether its Store has failed, or must not be used.
+	// Whether its Store has failed, or must not be used.
 	CannotStore bool
 
 	unknown wire.Unknown

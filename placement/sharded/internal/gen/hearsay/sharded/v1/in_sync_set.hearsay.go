@@ -76,8 +76,13 @@ func (m *InSyncSet) GetStorage() Storage {
 }
 
 // String returns the fields of m that are set, for people. The format may change.
-func (m *InSyncSet) String() string {
-	return wire.Text(m)
+func (m InSyncSet) String() string {
+	return wire.Text(&m)
+}
+
+// GoString returns the fields of m that are set, for people. The format may change.
+func (m InSyncSet) GoString() string {
+	return wire.Text(&m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.

@@ -122,8 +122,13 @@ func (m *MemberNote) GetValueType() []byte {
 }
 
 // String returns the fields of m that are set, for people. The format may change.
-func (m *MemberNote) String() string {
-	return wire.Text(m)
+func (m MemberNote) String() string {
+	return wire.Text(&m)
+}
+
+// GoString returns the fields of m that are set, for people. The format may change.
+func (m MemberNote) GoString() string {
+	return wire.Text(&m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.

@@ -36,7 +36,7 @@ type Sync struct {
 	IsDismissal bool
 	// The fencing token with which the holder has released the shard to the member. It needs no session.
 	Take uint64
-	// Whether the holder keeps an in-sync set. The digest then includes the data, and the next fields apply.
+	// Always set. Release 0.6 takes a message without it for one from a holder with the gossip lease.
 	HasSet bool
 	// As in InSyncSet, when a session opens.
 	IsOriginal bool
@@ -48,7 +48,7 @@ type Sync struct {
 	Epoch *Epoch
 	// Whether the message continues the transfer of the entries from before the session.
 	HasBacklog bool
-	// The lineage of the holder's group, when a session opens. It is 0 without a quorum.
+	// The lineage of the holder's group, when a session opens.
 	Lineage uint64
 	// The member has all entries with this message, and is to delete some of the other overwritten ones.
 	Prunes bool
