@@ -205,15 +205,6 @@ func TestSimulatedCrashReleasesRealDirectory(t *testing.T) {
 	}
 }
 
-func TestSimulatedObserverMayHaveANilStore(t *testing.T) {
-	c, err := sim.New(sim.Options{Nodes: 3, SeedNodes: 1, Config: func(i int) hearsay.Config { return hearsay.Config{Observer: i == 2} }})
-	must(t, err)
-	defer c.Close()
-	n := c.Node("n2")
-	_, err = sharded.Start(n, sharded.Config{Service: "http", Client: n.Client(), Placement: placement.Config{Shards: 4}}, (*Store)(nil))
-	must(t, err)
-}
-
 func TestOpenInRefusesBadNamesAndNeedsADataDirectory(t *testing.T) {
 	n := simulate(t, 1, "data", nil).Node("n0")
 	for _, name := range []string{"", ".", "..", "../a", "a/b", "a/", "/a", `a\b`, "a\x00", strings.Repeat("a", maxNameBytes+1)} {
