@@ -27,8 +27,7 @@
 // paused between checking its lease and writing, so send the fencing token with every write.
 // [docs/reference/placement-guarantees.md] has the assumptions. To elect a leader, use quorum.Group.Lead.
 //
-// Without a quorum, leases rest on gossip and timers, and are best effort. They are off until the first call to one of
-// these methods, which always reports no lease. [docs/operate/switch-to-quorum.md] moves a running cluster to a quorum.
+// Without Config.Quorum, a placement has owners but no leaseholders. Asking it for a lease raises a finding.
 //
 // # Moving data
 //
@@ -44,7 +43,6 @@
 // and lost writes in such simulations.
 //
 // [docs/reference/placement-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/placement-guarantees.md
-// [docs/operate/switch-to-quorum.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/switch-to-quorum.md
 // [docs/guides/placement.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/placement.md
 package placement
 
@@ -57,14 +55,10 @@ package placement
 //	handover, ready          keeping a shard with its data until the new owner has loaded it
 //	lookup, nearest, changes, wait, lastgood, inspect
 //	                         reading the owners
-//	lease, holds, promise    the source of the leases, and the public methods on top of it
-//	quorum_*                 the lease that the quorum grants
+//	lease, session           the lease that the quorum grants
+//	holds, promise           the public methods on top of it
+//	guard                    giving way to members of release 0.6 that use the gossip lease
 //	lifecycle                readiness, Drain and Leave
 //	report, explain, overload
 //	                         findings and metrics
 //	inside                   the private API for package sharded
-//
-// The remaining files serve clusters without a quorum:
-//
-//	gossip_*                 the gossip lease, whose rules are in internal/claims
-//	switch_*                 the choice of the lease, and moving a running cluster from one to the other

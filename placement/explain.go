@@ -11,15 +11,15 @@ import (
 // "no_owner", which report.go passes to the node.
 
 // explain returns one sentence on why this node can serve no shard, with the remedy. It returns "" if the placement has
-// owners, and the node can hold shards or is an observer. It does not take mu.
+// owners, and the node can hold shards or has no quorum. It does not take mu.
 func (s *Shards) explain() string {
 	current := s.current.Load()
 	// isLast marks the snapshot that Close stores.
 	if current.isLast {
 		return s.self + ": has closed the placement or stopped; ask another member"
 	}
-	if !s.node.Observer() {
-		if problem := s.leaseSource.problem(); problem != "" {
+	if s.lease != nil {
+		if problem := s.lease.problem(); problem != "" {
 			return problem
 		}
 	}
@@ -42,7 +42,10 @@ func (s *Shards) noOwner() hearsay.Finding {
 	if name := s.config.Filter.Name; name != "" {
 		f.Problem += fmt.Sprintf(" and passes the filter %q", name)
 	}
-	s.leaseSource.explainNoOwner(&f)
+	if s.lease != nil {
+		f.Problem += " and can hold shards through the quorum"
+		f.Remedy += "; to check the quorum, run: hearsay quorum status"
+	}
 	if !s.node.Joined() {
 		f.Remedy = "this node has not joined the cluster yet: start a seed, or correct the seeds"
 	}
@@ -67,7 +70,7 @@ type ownerless struct {
 // starts a timer that logs and reports the finding. An empty view and the wait for a lease from the quorum do not count,
 // because the node and the quorum have their own findings for them. The caller holds mu.
 func (s *Shards) checkOwnerless() bool {
-	hasOtherFinding := s.node.View().Len() == 0 || s.leaseSource.lacksSession()
+	hasOtherFinding := s.node.View().Len() == 0 || s.lease != nil && !s.lease.isValid()
 	if s.isClosed || s.Table().hasOwners() || hasOtherFinding {
 		s.ownerless = nil
 		return false

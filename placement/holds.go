@@ -1,6 +1,10 @@
 package placement
 
-import "time"
+import (
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay"
+)
 
 // This file has the methods with which an application checks and hands over leases. They validate their arguments, and
 // leave the decisions to the lease (lease.go). "Fence" is short for fencing token.
@@ -8,12 +12,15 @@ import "time"
 // maxFence is above all valid fencing tokens. Databases store them as signed numbers.
 const maxFence = 1 << 62
 
+// HasLeases reports whether the placement has Config.Quorum. If not, it has owners, but no leaseholders.
+func (s *Shards) HasLeases() bool { return s.lease != nil }
+
 // Holds reports whether this node holds the lease on a key's shard. At most one member does at any time, even across
 // pauses and partitions, under the assumptions in docs/reference/placement-guarantees.md. A process can still be
 // paused between the check and its next action; Shards.Fence protects against that.
 //
-// With Config.Quorum, a member acquires leases from Start on. Without it, the lease is best effort, and starts with the
-// first call to Holds, HoldsShard, Fence or Take, so the first result is always false.
+// Only a placement with Config.Quorum has leases. Without it, the first call of Holds, HoldsShard, Fence, Promise, Release or
+// Take on a member raises the finding "lease_without_quorum".
 //
 // Holds does not allocate, and is cheap enough to call on every request.
 func (s *Shards) Holds(key []byte) bool {
@@ -29,8 +36,7 @@ func (s *Shards) HoldsShard(shard int) bool { return s.Fence(shard) != 0 }
 //
 //	UPDATE accounts SET balance = $1, fence = $2 WHERE id = $3 AND fence <= $2
 //
-// The token increases whenever the leaseholder changes. Without Config.Quorum, a crash or partition can lose the
-// previous token. The next one then comes from the wall clock, so keep clock skew below the failover time.
+// The token increases whenever the leaseholder changes.
 func (s *Shards) Fence(shard int) uint64 {
 	if !s.isShard(shard) {
 		return 0
@@ -40,7 +46,11 @@ func (s *Shards) Fence(shard int) uint64 {
 
 // fence returns the token of a shard if this member has its lease and is also its first owner in t, and otherwise 0.
 func (s *Shards) fence(t *Table, shard int) uint64 {
-	fence := s.leaseSource.fence(shard)
+	if s.lease == nil {
+		s.noteLeaseIsWanted()
+		return 0
+	}
+	fence := s.lease.fence(shard)
 	owners := t.owners[shard]
 	if !isFirstOwner(s.self, owners) {
 		return 0
@@ -50,41 +60,56 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 
 func (s *Shards) isShard(shard int) bool { return shard >= 0 && shard < s.config.Shards }
 
-// Release gives up this node's lease in favour of another owner, and returns the fencing token. Send the token to
-// that owner, which passes it to Take to skip the usual wait. Do not modify the shard's data after calling Release.
+// Release gives up this node's lease in favour of another owner, and returns the fencing token. With Config.Handover, a member
+// that is no longer the first owner keeps its successor waiting for up to three probe intervals, in which it can send its last
+// writes. Release ends that wait. Do not modify the shard's data after calling it.
 //
 // Release returns 0 if this node does not hold the lease. It still returns the token for a few seconds after another
 // member has become the first owner, so you can call it in response to a Change, and retry it for the same owner. If
 // this node is still the first owner after that period, it reacquires the lease.
-//
-// With the gossip lease, Release also returns 0 if this node acquired it without Take, within 5 seconds after another member
-// held it or this node released it. The lease is given up anyway, and the other owner acquires it after the usual wait.
 func (s *Shards) Release(shard int, to string) (fence uint64) {
+	if s.lease == nil {
+		s.noteLeaseIsWanted()
+		return 0
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isOtherMember := to != "" && to != s.self
 	if s.isClosed || !s.isShard(shard) || !isOtherMember {
 		return 0
 	}
-	return s.leaseSource.release(shard, to)
+	return s.lease.release(shard, to)
 }
 
-// Take accepts a lease, given the token that Release returned on the previous leaseholder. The lease starts once
-// this node is the first owner and has learned of the release. Call Take within a second of Release or not at all:
-// any later, another member may have held the lease in between. With Config.Quorum alone, Release is enough to pass the
-// lease on, and a late Take is harmless.
+// Take accepts the token that Release returned on the previous leaseholder. Release is enough to pass a lease on. Take only lets
+// a node that has itself released the shard within the last few seconds acquire it again at once. A late call is harmless.
 func (s *Shards) Take(shard int, fence uint64) {
-	if !s.isShard(shard) || fence == 0 || fence >= maxFence {
+	if s.lease == nil {
+		s.noteLeaseIsWanted()
 		return
 	}
-	s.leaseSource.begin()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.isClosed {
-		s.leaseSource.take(shard, fence)
+	if !s.isClosed && fence < maxFence {
+		s.lease.take(shard, fence)
 	}
 }
 
-// clockFence returns the least fencing token that may be issued at now. Deriving it from the wall clock keeps tokens
-// rising even if all members that knew the last token have crashed.
-func clockFence(now time.Time) uint64 { return uint64(max(now.UnixMilli(), 1)) }
+// noteLeaseIsWanted raises the finding of a placement without a quorum that the program asks for a lease. An observer can have no
+// quorum, and is not expected to hold anything. Only the first call allocates, and takes mu.
+func (s *Shards) noteLeaseIsWanted() {
+	if s.withoutQuorum.Load() != nil || s.node.Observer() {
+		return
+	}
+	f := &hearsay.Finding{
+		Kind: "lease_without_quorum", Nodes: []string{s.self},
+		Problem: fmt.Sprintf("asks for leases of placement %q, which has no quorum, so it never holds a shard", s.config.Name),
+		Remedy:  "set placement.Config.Quorum to the result of quorum.Start, on all members of the placement",
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.withoutQuorum.CompareAndSwap(nil, f) && !s.isClosed {
+		s.warn(f.String(), "finding", f.Kind)
+		s.report()
+	}
+}

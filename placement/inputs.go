@@ -79,8 +79,8 @@ func (s *Shards) readChanges() (found inputChanges) {
 		in.set(member, mayOwn, &found)
 	}
 	mayCopiesDiffer := len(found.mismatches) > 0 || in.copies != s.config.Copies
-	// With sharesCopies, the table uses the greatest Config.Copies of all members, so that they agree while it changes.
-	if s.sharesCopies && mayCopiesDiffer {
+	// The table of a sharded service uses the greatest Config.Copies of all members, so that they agree while it changes.
+	if s.isSharded && mayCopiesDiffer {
 		if copies := s.greatestCopies(); copies != in.copies {
 			in.copies = copies
 			found.needsNewTable = true

@@ -56,35 +56,15 @@ func randomSet(random *rand.Rand, shards int) []byte {
 	return set
 }
 
-// claimsFromScratch returns the shards that other members claim, and their greatest token.
-func claimsFromScratch(s *Shards) (claimed []bool, fence uint64) {
-	claimed = make([]bool, s.config.Shards)
-	for m := range s.node.Members() {
-		p := s.entryOf(m)
-		if p == nil || m.ID == s.self {
-			continue
-		}
-		fence = max(fence, p.Fence)
-		for shard := range claimed {
-			claims := ReadySet(p.Claims)
-			claimed[shard] = claimed[shard] || claims.Has(shard) || p.Shards != s.own.shards && !claims.isEmpty()
-		}
-	}
-	return claimed, fence
-}
-
 func TestInputsEqualThoseFromScratch(t *testing.T) {
 	const members = 30
 	testenv.Virtual(t, func(t *testing.T) {
 		random, node := rand.New(rand.NewPCG(testenv.Seed(1), 1)), synthetic.Start(t, members)
 		config := Config{Shards: 100, Filter: Role("db"), OnMismatch: func(Mismatch) {}}
 		s := startAmong(t, node, 2, config)
-		s.Holds(nil)
-		fence := uint64(0)
 		publish := func(m hearsay.Member) {
 			p := settingsFor(config)
-			fence++
-			p.Weight, p.Ready, p.Claims, p.Fence = uint32(random.IntN(3)), randomSet(random, 100), randomSet(random, 100), fence
+			p.Weight, p.Ready = uint32(random.IntN(3)), randomSet(random, 100)
 			switch random.IntN(60) {
 			case 0:
 				p.Shards++
@@ -111,13 +91,6 @@ func TestInputsEqualThoseFromScratch(t *testing.T) {
 			if got, want := s.Table().members, s.readAll(); !slices.Equal(got, want) || !slices.Equal(last.members, lastMembers) {
 				t.Fatalf("the members are %v, want %v, and the last table unchanged", got, want)
 			}
-			claimed, greatest := claimsFromScratch(s)
-			for shard, want := range claimed {
-				r := s.leaseSource.(*guardedLease).leaseSource.(*gossipLease).reviewer
-				if r.others.all.Has(shard) != want || r.OthersFence < greatest {
-					t.Fatalf("shard %d must be claimed: %v; the token is %d, want %d", shard, want, r.OthersFence, greatest)
-				}
-			}
 		}
 	})
 }
@@ -128,7 +101,6 @@ func TestChangesOfOtherMembersCostLittle(t *testing.T) {
 		var asked atomic.Int64
 		node := synthetic.Start(t, 10000)
 		s := startAmong(t, node, 100, Config{Shards: 4096, Copies: 3, Filter: Filter{"all", func(Candidate) bool { asked.Add(1); return true }}})
-		s.Holds(nil)
 		<-time.After(10 * time.Second)
 		reads := countReads(s)
 		asked.Store(0)
@@ -153,7 +125,6 @@ func TestChangesThatLeaveTheOwnersCostLittle(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node, config := synthetic.Start(t, 2000), Config{Shards: 64}
 		s := startAmong(t, node, 1, config)
-		s.Holds(nil)
 		<-time.After(10 * time.Second)
 		reads, table := countReads(s), s.Table()
 		for i := 1; i <= 100; i++ {
@@ -173,7 +144,7 @@ func TestChangesThatLeaveTheOwnersCostLittle(t *testing.T) {
 // BenchmarkRestart follows a restart of one of 10,000 members, which has not opened the placement.
 func BenchmarkRestart(b *testing.B) {
 	node := synthetic.Start(b, 10000)
-	startAmong(b, node, 100, Config{Shards: 4096, Copies: 3}).Holds(nil)
+	startAmong(b, node, 100, Config{Shards: 4096, Copies: 3})
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		node.Restart(i%100*100, nil, node.Settle)

@@ -21,7 +21,6 @@ type privateOptions = private.Part[inside.Options]
 // attach puts the placement under the control of package sharded, and returns the private API. The placement calls wake
 // whenever a result of that API may have changed.
 func (s *Shards) attach(wake func()) inside.Shards {
-	s.leaseSource.begin()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wake = wake
@@ -40,17 +39,18 @@ func (a shardedAPI) Lease(shard int) (fence uint64, isValid bool) {
 	if a.IsClosed() {
 		return 0, false
 	}
-	return a.s.leaseSource.takenFence(shard)
+	fence = a.s.lease.fence(shard)
+	return fence, fence != 0
 }
 
 // InContact implements inside.Shards.
 func (a shardedAPI) InContact() bool {
-	return a.s.leaseSource.isInContact()
+	return a.s.lease.isValid()
 }
 
 // Locks implements inside.Shards.
 func (a shardedAPI) Locks() locks.Set {
-	return a.s.leaseSource.lockSet()
+	return a.s.lease.locks
 }
 
 // Update implements inside.Shards.
@@ -61,7 +61,7 @@ func (a shardedAPI) Withdraw(isWithdrawn bool) {
 	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leaseSource.setWithdrawn(isWithdrawn)
+	s.lease.setWithdrawn(isWithdrawn)
 }
 
 // HasEntered implements inside.Shards.
@@ -102,7 +102,7 @@ func (a shardedAPI) Member(view *hearsay.View, id string) (inside.Member, bool) 
 		Ready:           p.Ready,
 		Claims:          p.Claims,
 		EncodedAdvert:   p.Annex,
-		UsesGossipLease: stageOf(p) != StageQuorum,
+		UsesGossipLease: usesGossipLease(p),
 	}, true
 }
 

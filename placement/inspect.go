@@ -24,7 +24,7 @@ import (
 // Inspect omits placements that have a filter other than Role, use another version of the algorithm, or are too
 // large to compute safely. The error matches hearsay.ErrClosed if the node has stopped.
 func Inspect(node *hearsay.Node) (map[string]*Table, error) {
-	view, _ := routingView(node, func() bool { return hasMajority(node) })
+	view, _ := routingView(node, func(stale *hearsay.View) bool { return takesOverByEntries(stale, node) })
 	states, err := statesIn(view, node)
 	if err != nil {
 		return nil, err
@@ -50,6 +50,23 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 		}
 	}
 	return tables, nil
+}
+
+// takesOverByEntries is Shards.takesOver for Inspect, which has no lease. The node's session counts if all placements have a quorum.
+func takesOverByEntries(stale *hearsay.View, node *hearsay.Node) bool {
+	states, _ := statesIn(stale.LastGood(), node) // Inspect reports the end of the node
+	hasSession := false
+	for id, state := range states {
+		for _, p := range state.Placements {
+			if !usesQuorum(p) {
+				return winsTie(stale)
+			}
+			if id == node.ID() && p.Session == sessionWorking {
+				hasSession = true
+			}
+		}
+	}
+	return hasSession
 }
 
 // statesIn returns what the members of a view have published. Each placement has the entries of only one group.

@@ -42,7 +42,7 @@ func TestInspectKeepsTwoGroupsApart(t *testing.T) {
 		for _, n := range []*hearsay.Node{older, younger} {
 			group, err := quorum.Start(n, quorum.Config{Expect: 1, Dir: t.TempDir()})
 			check(err)
-			configs := []placement.Config{{Name: "both", Shards: 8, Quorum: group}, {Name: "gossip", Shards: 8}}
+			configs := []placement.Config{{Name: "both", Shards: 8, Quorum: group}, {Name: "plain", Shards: 8}}
 			if n == younger {
 				configs = append(configs, placement.Config{Name: "young", Shards: 8, Quorum: group})
 			}
@@ -66,7 +66,7 @@ func TestInspectKeepsTwoGroupsApart(t *testing.T) {
 			{younger, "both", []string{"a-younger"}},
 			{observer, "both", []string{"older"}},
 			{older, "young", []string{"a-younger"}},
-			{observer, "gossip", []string{"a-younger", "older"}},
+			{observer, "plain", []string{"a-younger", "older"}},
 		} {
 			tables, err := placement.Inspect(row.node)
 			check(err)

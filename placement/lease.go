@@ -1,124 +1,340 @@
 package placement
 
 import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 )
 
-// leaseSource decides which shards this member holds, while the Table only says which it should hold. chooseLeaseSource picks the
-// implementation once, when the placement starts, and no other code asks which one it is. The usual one is quorumLease.
+const (
+	// handoverIntervals is the time that an application gets to complete a handover with Release, in probe intervals.
+	handoverIntervals = 3
+	// releaseDelay is the time from a call of Release to the review that publishes it. Releases within it share one review.
+	releaseDelay = time.Millisecond
+)
+
+// lease decides which shards this member holds, while the Table only says which it should hold. Each shard is a lock, for which
+// its first owner asks. The quorum grants a lock to one process at a time, so a wrong table can delay a takeover, but never makes
+// a second holder.
 //
 // A lease works in reviews. A review is one pass that compares the table with the shards held, acquires and gives up
-// shards, and publishes the result. Every event that may matter causes one. "Fence" is short for fencing token.
-type leaseSource interface {
-	groupLink
-
-	// The caller of these methods need not hold Shards.mu, and must not hold it for start and begin.
-
-	// start is called once, when the placement has its first table.
-	start()
-	// begin makes the member acquire shards from now on, if start has not done so. Further calls do nothing.
-	begin()
-	// fence returns the token of a shard that this member holds at this instant, or 0. It does not allocate.
-	fence(shard int) uint64
-	// takenFence implements inside.Shards.Lease. Unlike fence, it may return a token that is not valid at this instant,
-	// but can become valid again.
-	takenFence(shard int) (fence uint64, isValid bool)
-	// isInContact implements inside.Shards.InContact: it reports whether the member reaches enough others to hold shards.
-	isInContact() bool
-	// hasMajority reports whether this member is on the side of a partition that takes over.
-	hasMajority() bool
-	// problem says why the member can hold nothing, with the remedy, or returns "".
-	problem() string
-	// allowsChangeOfCopies reports whether the members of a sharded service may differ in Config.Copies. See
-	// Shards.sharesCopies.
-	allowsChangeOfCopies() bool
-
-	// The caller of these methods holds Shards.mu.
-
-	// review acquires and gives up shards. Call it through Shards.review.
-	review()
-	// followMembers runs the review after a change of the members or their state. It reports whether the review has found
-	// a change of isInContact, of which the caller must tell package sharded.
-	followMembers(changes inputChanges) (hasContactChanged bool)
-	// release implements Shards.Release, for valid arguments.
-	release(shard int, to string) (fence uint64)
-	// take implements Shards.Take, for valid arguments.
-	take(shard int, fence uint64)
-	// promise implements Shards.Promise, for a shard that was held a moment ago.
-	promise(shard int) (fence uint64, d time.Duration)
-	// endPromises refuses further promises, and returns the time in which the earlier ones run out.
-	endPromises() time.Duration
-	// heldCount returns the number of shards that the member held in the last review.
-	heldCount() int
-	// findings returns the problems that the lease has diagnosed.
-	findings() leaseFindings
-	// describe adds what other members must know about the lease to the entry that this member publishes.
-	describe(*hearsayv1.PlacementSettings)
+// shards, and publishes the result. Every event that may matter causes one.
+//
+// "Fence" is short for fencing token. Shards.mu protects the fields that change, except for taken.
+type lease struct {
+	s *Shards
+	// service is the session of this process with the quorum.
+	service locks.Service
+	// locks has one lock for each shard, with the shard's number as its slot.
+	locks locks.Set
+	// guard can forbid holding shards, whatever the quorum grants.
+	guard         *guard
+	probeInterval time.Duration
+	// watching is the context of the goroutine of watch.
+	watching     context.Context
+	stopWatching context.CancelFunc
+	// taken has the token of each shard in held, and 0 for all others. A token is valid only while the lock still has it:
+	// see fence.
+	taken []atomic.Uint64
+	// held has the shards whose locks this member had and wanted in the latest review. Only setFence changes held and
+	// taken.
+	held shardset.Set
+	// table is the table from which owned was computed.
+	table *Table
+	// owned has the shards whose first owner is this member.
+	owned shardset.Set
+	// ended has the shards that this member has stopped holding within the last handoverIntervals.
+	ended map[int]endedHold
+	// promises has the shards whose locks are kept because of Shards.Promise.
+	promises promises
+	// session decides whether this member offers to own shards.
+	session session
+	// greatestFence is above all tokens that this member has held. It is published, so that the tokens of a rival (see guard)
+	// exceed them.
+	greatestFence uint64
+	// isExclusive becomes true with the first lease, and is false while guard bars the member. It is published, and keeps
+	// rivals from holding shards.
+	isExclusive bool
+	// reviews counts the calls of scheduleExpiry. Entries of ended and promises carry this number, by which their timer
+	// finds them.
+	reviews int
+	// needsExpiry is true if ended has an entry for which no timer runs yet.
+	needsExpiry bool
+	// hasHeldChanged is true if taken has changed since the last call of publishChanges.
+	hasHeldChanged bool
+	// isReviewDue is true while the timer of reviewReleases runs.
+	isReviewDue bool
 }
 
-// groupLink is the part of a lease that concerns the member's session with its group, which package quorum provides.
-type groupLink interface {
-	// lockSet returns the locks of the shards, or nil if the lease has none.
-	lockSet() locks.Set
-	// isGroupWorking reports whether the group has a Raft leader or is about to elect one, so that a session is worth
-	// waiting for.
-	isGroupWorking() bool
-	// lineageOf returns the lineage (see lineage.go) that a process has published, or 0.
-	lineageOf(member string, generation uint64) uint64
-	// appendLineageSource appends the replica of member state that lineageOf reads, for a replicas.Cursor.
-	appendLineageSource(sources []any) []any
-	// lacksSession reports whether the member has no lease from its group, which the group reports as a finding of its own.
-	lacksSession() bool
-	// explainNoOwner adds the lease's conditions for owning shards to the finding "no_owner".
-	explainNoOwner(*hearsay.Finding)
-
-	// The caller of these methods holds Shards.mu.
-
-	// setWithdrawn makes the member own no shards, or undoes that.
-	setWithdrawn(isWithdrawn bool)
-	// resign is the last step before the node announces its leave.
-	resign()
-	// close gives up all locks.
-	close()
+// endedHold is a shard that this member has stopped holding, and for which Shards.Release still returns the token.
+type endedHold struct {
+	// fence is the token under which the shard was held.
+	fence uint64
+	// to is the successor, or empty if the application has not called Release yet.
+	to string
+	// endedIn is the value of lease.reviews whose timer removes the entry.
+	endedIn int
 }
 
-// leaseFindings are the findings that a lease can raise. Each is nil while it does not apply, and is replaced rather than
-// changed, so that Shards.report can compare pointers.
-type leaseFindings struct {
-	// twoHolders says that mutual exclusion has been violated.
-	twoHolders *hearsay.Finding
-	// skippedStage says that the member holds nothing, because other members use an incompatible lease.
-	skippedStage *hearsay.Finding
+// openLease opens the locks of the placement, and marks the placement as waiting for its session. It asks for no
+// lock yet.
+func openLease(s *Shards) (*lease, error) {
+	service := locks.Of(s.config.Quorum)
+	shards := s.config.Shards
+	set, err := service.Open(discard.PlacementPrefix+s.config.Name, shards)
+	if err != nil {
+		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s.awaitsSession.Store(true)
+	return &lease{
+		s:             s,
+		service:       service,
+		locks:         set,
+		guard:         newGuard(s),
+		probeInterval: s.runtime.ProbeInterval(),
+		watching:      ctx,
+		stopWatching:  stop,
+		taken:         make([]atomic.Uint64, shards),
+		held:          shardset.New(shards),
+		owned:         shardset.New(shards),
+		ended:         map[int]endedHold{},
+		promises:      newPromises(shards),
+		session:       session{state: sessionNone},
+		greatestFence: uint64(max(s.node.Now().UnixMilli(), 1)), // so the published entry has its full size from the start
+	}, nil
 }
 
-// releaseDelay is the time from a call of Release to the review that publishes it. Releases within it share one review.
-const releaseDelay = time.Millisecond
-
-// review lets the lease follow a change. The caller holds mu.
-func (s *Shards) review() {
-	if !s.isClosed {
-		s.leaseSource.review()
+// watch starts a review after each grant, and after the lease of the session has begun or ended.
+func (q *lease) watch() {
+	s := q.s
+	for s.node.WaitSignal(q.watching, q.locks.Changed()) == nil {
+		s.mu.Lock()
+		q.review()
+		s.wake()
+		s.mu.Unlock()
 	}
 }
 
-// reviewAfter waits for d in the background, and then calls do and review under mu.
-func (s *Shards) reviewAfter(d time.Duration, do func()) {
-	s.node.After(d, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+// fence returns the token of a shard that this member holds at this instant, or 0. It does not allocate, and needs no mutex.
+func (q *lease) fence(shard int) uint64 {
+	if fence := q.taken[shard].Load(); fence != 0 && fence == q.locks.Token(shard) {
+		return fence
+	}
+	return 0
+}
+
+// isValid reports whether the session has a lease at this instant. It needs no mutex.
+func (q *lease) isValid() bool { return q.service.Remaining() > 0 }
+
+// problem says why the member can hold nothing, with the remedy, or returns "". It needs no mutex.
+func (q *lease) problem() string {
+	if f := q.guard.finding.Load(); f != nil {
+		return f.String()
+	}
+	return q.service.Problem()
+}
+
+// reviewAfter waits for d in the background, and then calls do and review under Shards.mu.
+func (q *lease) reviewAfter(d time.Duration, do func()) {
+	q.s.node.After(d, func() {
+		q.s.mu.Lock()
+		defer q.s.mu.Unlock()
 		do()
-		s.review()
+		q.review()
 	})
 }
 
-// reviewReleases schedules one review for many calls of Release. The caller holds mu.
-func (s *Shards) reviewReleases() {
-	if !s.isReviewDue {
-		s.isReviewDue = true
-		s.reviewAfter(releaseDelay, func() { s.isReviewDue = false })
+// review acquires and gives up shards.
+func (q *lease) review() {
+	s := q.s
+	if s.isClosed {
+		return
 	}
+	if t := s.Table(); t != q.table {
+		q.table = t
+		t.firstOwnedBy(s.self, q.owned)
+	}
+	wanted := q.owned
+	// Package sharded keeps a shard that has moved until it has finished the shard's requests and calls Release.
+	if s.isSharded {
+		wanted = slices.Clone(wanted)
+		for at := range wanted {
+			wanted[at] |= q.held[at]
+		}
+	}
+	hasHadLease := q.isExclusive || q.canHold()
+	isExclusive := hasHadLease && !q.guard.isBarred()
+	if !isExclusive {
+		wanted = shardset.New(s.config.Shards)
+	}
+	if isExclusive != q.isExclusive {
+		q.isExclusive = isExclusive
+		s.isUnpublished = true
+	}
+	q.locks.RaiseFloor(q.guard.greatestFence)
+	q.requestLocks(wanted)
+	q.publishChanges()
+}
+
+// requestLocks holds the wanted shards whose locks have been granted, asks for the locks of the other wanted shards, and
+// gives up the rest. It skips a shard that was just released, so that the successor can get the lock.
+func (q *lease) requestLocks(wanted shardset.Set) {
+	asked := shardset.New(q.s.config.Shards)
+	for at := range wanted {
+		for shard := range shardset.InWord(at, q.held[at]&^wanted[at]) {
+			q.endHold(shard)
+		}
+		for shard := range shardset.InWord(at, wanted[at]) {
+			if isReleased := q.ended[shard].to != ""; !isReleased {
+				asked.Add(shard)
+				q.setFence(shard, q.locks.Token(shard))
+			}
+		}
+	}
+	q.addKept(asked)
+	q.locks.Want(asked.Encode(q.s.config.Shards))
+	q.scheduleExpiry()
+}
+
+// addKept adds to asked the shards whose locks this member keeps although it no longer holds them: promised shards and,
+// with Config.Handover, shards for which the application has yet to name a successor.
+func (q *lease) addKept(asked shardset.Set) {
+	for at := range asked {
+		asked[at] |= q.promises.shards[at]
+	}
+	if q.s.handover == nil {
+		return
+	}
+	for shard, e := range q.ended { // the order does not matter
+		if e.to == "" {
+			asked.Add(shard)
+		}
+	}
+}
+
+// scheduleExpiry starts the timers for the holds and promises that have ended since its last call.
+func (q *lease) scheduleExpiry() {
+	q.reviews++
+	review := q.reviews
+	if q.promises.noteEnded(q.held, review) {
+		q.reviewAfter(q.promises.lifetime, func() { q.promises.expire(review) })
+	}
+	if q.needsExpiry {
+		q.needsExpiry = false
+		q.reviewAfter(handoverIntervals*q.probeInterval, func() {
+			maps.DeleteFunc(q.ended, func(_ int, e endedHold) bool { return e.endedIn == review })
+		})
+	}
+}
+
+// publishChanges tells the other members, the service and the node what a review has changed.
+func (q *lease) publishChanges() {
+	s := q.s
+	q.reviewSession()
+	if err := s.publishIfChanged(); err != nil {
+		s.isUnpublished = true // the next review tries again
+	}
+	if q.hasHeldChanged {
+		q.hasHeldChanged = false
+		s.replace(s.Table()) // wakes loops over Tables
+	}
+	s.report()
+}
+
+// setFence records that this member holds shard with the token fence or, if fence is 0, that it does not hold shard.
+func (q *lease) setFence(shard int, fence uint64) {
+	previous := q.taken[shard].Swap(fence)
+	if previous == fence {
+		return
+	}
+	q.hasHeldChanged = true
+	if fence == 0 {
+		q.held.Remove(shard)
+		return
+	}
+	q.held.Add(shard)
+	delete(q.ended, shard)
+	if fence >= q.greatestFence {
+		q.greatestFence = fence + 1 // a rival may use the published token itself
+		q.s.isUnpublished = true
+	}
+}
+
+// endHold stops holding a shard, and keeps its token for Shards.Release.
+func (q *lease) endHold(shard int) {
+	if fence := q.fence(shard); fence != 0 {
+		q.ended[shard] = endedHold{fence: fence, endedIn: q.reviews + 1}
+		q.needsExpiry = true
+	}
+	q.setFence(shard, 0)
+}
+
+// release implements Shards.Release, for valid arguments.
+func (q *lease) release(shard int, to string) uint64 {
+	if q.fence(shard) != 0 {
+		q.endHold(shard)
+	}
+	e := q.ended[shard]
+	hasOtherSuccessor := e.to != "" && e.to != to
+	if e.fence == 0 || hasOtherSuccessor {
+		return 0
+	}
+	e.to = to
+	q.ended[shard] = e
+	q.reviewReleases()
+	return e.fence
+}
+
+// take matters only if a shard comes back soon after this member has released it: the member may then ask for the lock
+// again at once. In all other cases, a first owner has asked for the lock already, and the quorum tells it of the grant.
+func (q *lease) take(shard int, fence uint64) {
+	if e, ok := q.ended[shard]; ok && fence > e.fence {
+		delete(q.ended, shard)
+		q.reviewReleases()
+	}
+}
+
+// reviewReleases schedules one review for many calls of release and take.
+func (q *lease) reviewReleases() {
+	if !q.isReviewDue {
+		q.isReviewDue = true
+		q.reviewAfter(releaseDelay, func() { q.isReviewDue = false })
+	}
+}
+
+// promise implements Shards.Promise, for a shard that was held a moment ago.
+func (q *lease) promise(shard int) (fence uint64, d time.Duration) {
+	// Read the lease before the token. In the other order, the lease could belong to a later session than the token.
+	d = min(q.service.Remaining(), q.probeInterval/2)
+	fence = q.fence(shard)
+	if fence == 0 || d == 0 || q.promises.haveEnded {
+		return 0, 0
+	}
+	q.promises.add(shard, d)
+	return fence, d
+}
+
+// describe adds what other members must know about the lease to the entry that this member publishes.
+func (q *lease) describe(p *hearsayv1.PlacementSettings) {
+	p.Stage = hearsayv1.PlacementStageQuorum
+	p.Session = q.session.state
+	p.Exclusive = q.isExclusive
+	p.Fence = q.greatestFence
+	p.MissesGossip, p.MissesQuorum = q.guard.missed()
+}
+
+// close gives up all locks.
+func (q *lease) close() {
+	q.stopWatching()
+	q.locks.Close()
 }

@@ -29,7 +29,8 @@ func TestLeaveWaitsForAHandover(t *testing.T) {
 }
 
 func TestLeaveWaitsForPromises(t *testing.T) {
-	h := startServers(t, 3)
+	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4}, nil)
+	h.await(time.Minute, "start", h.areAllHeld)
 	h.run(5 * time.Second)
 	n := h.Node(h.last[0].id)
 	_, promised := h.shards[n.ID()].Promise(0)

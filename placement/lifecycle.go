@@ -20,6 +20,9 @@ func (s *Shards) joinLifecycle() (remove func()) {
 	if s.movesData() {
 		removals = append(removals, s.host.AddPart(s.need))
 	}
+	if s.lease != nil {
+		removals = append(removals, s.host.AddPart(s.needWithRivals))
+	}
 	return func() {
 		for _, remove := range removals {
 			remove()
@@ -31,12 +34,18 @@ func (s *Shards) joinLifecycle() (remove func()) {
 // under package sharded, which registers its own steps with the node.
 func (s *Shards) movesData() bool { return s.handover != nil && !s.isSharded }
 
-// need is the placement's readiness check. It names what the member still waits for, or returns the zero value if it is
-// ready. Shards whose data no member has do not count.
-func (s *Shards) need() nodeapi.Need {
-	if !s.movesData() {
-		return nodeapi.Need{}
+// needWithRivals keeps a member from becoming ready while its guard has a finding, which halts a rolling deployment.
+func (s *Shards) needWithRivals() nodeapi.Need {
+	s.update(ifChanged)
+	if f := s.lease.guard.finding.Load(); f != nil {
+		return nodeapi.Need{Text: f.String(), IsEssential: true}
 	}
+	return nodeapi.Need{}
+}
+
+// need is the readiness check of a placement that moves data. It names what the member still waits for, or returns the zero value
+// if it is ready. Shards whose data no member has do not count.
+func (s *Shards) need() nodeapi.Need {
 	s.update(ifChanged)
 	if s.isEntering() {
 		return nodeapi.Need{Text: s.library() + ": the member does not know its shards yet"}
@@ -61,7 +70,7 @@ func (s *Shards) need() nodeapi.Need {
 // session is to be expected, so readiness does not wait for one.
 func (s *Shards) isEntering() bool {
 	if s.awaitsSession.Load() {
-		return s.leaseSource.isGroupWorking()
+		return s.lease.service.IsWorking()
 	}
 	return !s.hasEntered.Load()
 }
@@ -125,8 +134,11 @@ func (s *Shards) leave(ctx context.Context) error {
 // resign waits for the end of the times for which Shards.Promise has let other processes rely on this leaseholder. Then it
 // tells the lease that the node is about to leave.
 func (s *Shards) resign() {
+	if s.lease == nil {
+		return
+	}
 	s.endPromises()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leaseSource.resign()
+	s.lease.resign()
 }

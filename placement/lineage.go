@@ -23,13 +23,16 @@ func (s *Shards) isOfOtherGroup(m hearsay.Member) bool {
 	if own == 0 || m.ID == s.self {
 		return false
 	}
-	other := s.leaseSource.lineageOf(m.ID, uint64(m.Generation))
+	other := s.lease.service.LineageOf(m.ID, uint64(m.Generation))
 	return other != 0 && other != own
 }
 
 // ownLineage returns the lineage that this member has published, or 0.
 func (s *Shards) ownLineage() uint64 {
-	return s.leaseSource.lineageOf(s.self, 0) // the generation is ignored for the node itself
+	if s.lease == nil {
+		return 0
+	}
+	return s.lease.service.LineageOf(s.self, 0) // the generation is ignored for the node itself
 }
 
 // keepOneGroup deletes entries from the states of members, until each placement has only those of one group. It prefers the
@@ -42,7 +45,7 @@ func keepOneGroup(states map[string]*hearsayv1.PlacementState, lineages map[stri
 		return cmp.Or(cmp.Compare(a.FoundedAt, b.FoundedAt), cmp.Compare(a.ID, b.ID)) < 0
 	}
 	isInGroup := func(id string, p *hearsayv1.PlacementSettings) bool {
-		return lineages[id].ID != 0 && p != nil && stageOf(p) != StageGossip
+		return lineages[id].ID != 0 && usesQuorum(p)
 	}
 	chosen := map[string]unlinked.Lineage{}
 	for id, state := range states { // the order does not matter
@@ -74,7 +77,9 @@ type entryCursor struct {
 // that have changed in sources, which are further replicas of member state.
 func (c *entryCursor) advance(s *Shards, view *hearsay.View, sources ...any) []string {
 	sources = append(sources, s.replica)
-	sources = s.leaseSource.appendLineageSource(sources)
+	if s.lease != nil {
+		sources = append(sources, s.lease.service.Adverts())
+	}
 	ids := c.cursor.Advance(view, sources...)
 	lineage := s.ownLineage()
 	if lineage == c.lineage {

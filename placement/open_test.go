@@ -14,7 +14,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -147,10 +146,7 @@ func TestRealNodesHoldShards(t *testing.T) {
 	withMembers(t, "a b c", func(t *testing.T, members []member) {
 		var all []*placement.Shards
 		for _, m := range members {
-			all = append(all, m.open(t, placement.Config{Shards: 64}))
-		}
-		for _, shards := range all {
-			shards.HoldsShard(0)
+			all = append(all, m.open(t, placement.Config{Shards: 64, Quorum: startGroup(t, m.Node, 3)}))
 		}
 		for _, shards := range all {
 			for table := range shards.Tables(t.Context()) { // wakes when this member takes shards
@@ -276,36 +272,15 @@ func TestMismatchIsLogged(t *testing.T) {
 	})
 }
 
-// Without room for the claims in the state budget, a member holds no shard, and the log has the reason.
-func TestHoldsWithoutBudget(t *testing.T) {
-	withMembers(t, "a", func(t *testing.T, members []member) {
-		a := members[0]
-		shards := a.open(t, placement.Config{Shards: 1 << 14})
-		other := &hearsayv1.PlacementSettings{Ready: make([]byte, membership.DefaultStateBudget-1000)}
-		if err := a.replica.SetPlacementsEntry("other", other); err != nil {
-			t.Fatal(err)
-		}
-		for range 3 {
-			if shards.HoldsShard(0) {
-				t.Error("a shard is held")
-			}
-			<-time.After(10 * time.Second)
-		}
-		if lines := a.log.about("holds no shards"); len(lines) != 1 || !strings.Contains(lines[0], "budget") {
-			t.Errorf("the log has %q", lines)
-		}
-	})
-}
-
 func TestStartReportsMistakes(t *testing.T) {
 	withMembers(t, "a", func(t *testing.T, members []member) {
 		a := members[0]
 		a.open(t, placement.Config{Name: "used", Shards: 1})
 		_, err := placement.Start(a.Node, placement.Config{
-			Name: strings.Repeat("x", 65), Copies: -1, Weight: 1001, Handover: -1, MajorityTimeout: -1,
+			Name: strings.Repeat("x", 65), Copies: -1, Weight: 1001, Handover: -1,
 			Filter: placement.Filter{Name: "only"},
 		})
-		for _, field := range []string{"Name", "Shards", "Copies", "Weight", "Handover", "MajorityTimeout", "Filter"} {
+		for _, field := range []string{"Name", "Shards", "Copies", "Weight", "Handover", "Filter"} {
 			if !strings.Contains(fmt.Sprint(err), field+" ") {
 				t.Errorf("the error does not name %s: %v", field, err)
 			}

@@ -18,7 +18,7 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.leaseSource.promise(shard)
+	return s.lease.promise(shard)
 }
 
 // promises has the shards for which a result of Promise may still be valid. The lease keeps other members off these
@@ -44,13 +44,6 @@ func (p *promises) add(shard int, d time.Duration) {
 	p.shards.Add(shard)
 	delete(p.endedIn, shard)
 	p.lifetime = max(p.lifetime, d*5/4) // a quarter more, because clocks drift
-}
-
-// expirePromises starts the timer for the promised shards that are no longer in held. The caller holds mu.
-func (s *Shards) expirePromises(p *promises, held shardset.Set, review int) {
-	if p.noteEnded(held, review) {
-		s.reviewAfter(p.lifetime, func() { p.expire(review) })
-	}
 }
 
 // noteEnded finds the promised shards that this member has stopped holding, and reports whether there are new ones.
@@ -89,8 +82,8 @@ func (p *promises) end() time.Duration {
 func (s *Shards) endPromises() {
 	wait := time.Duration(0)
 	s.mu.Lock()
-	if !s.isClosed {
-		wait = s.leaseSource.endPromises()
+	if s.lease != nil && !s.isClosed {
+		wait = s.lease.promises.end()
 	}
 	s.mu.Unlock()
 	if wait > 0 && s.node.Err() == nil {

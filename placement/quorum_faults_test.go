@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -15,7 +14,7 @@ import (
 )
 
 func TestSimulatedQuorumTakesOverAfterACrash(t *testing.T) {
-	forBothStages(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
+	forEachSeed(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
 		w.holder(0).Crash()
 		w.until("the takeover", w.isAllHeld, repairLimit)
 	})
@@ -91,21 +90,9 @@ func TestSimulatedQuorumHasOneHolderUnderRandomFaults(t *testing.T) {
 	})
 }
 
-// noContact is a node whose gossip lease must stay off.
-type noContact struct {
-	hearsay.AnyNode
-	t *testing.T
-}
-
-func (n noContact) Contact() hearsay.Contact {
-	n.t.Error("the placement has started the gossip lease")
-	return hearsay.Contact{}
-}
-
 func TestSimulatedQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
 	testenv.Slow(t)
-	wrap := func(n *sim.Node, _ *placement.Config) hearsay.AnyNode { return noContact{n, t} }
-	forEachSeed(t, 5, worldOptions{candidates: 3, wrap: wrap}, func(t *testing.T, w *world) {
+	forEachSeed(t, 5, worldOptions{candidates: 3}, func(t *testing.T, w *world) {
 		w.Split(w.Nodes()[:2])
 		w.run(time.Minute)
 		if held := w.heldBy(w.Nodes()[:2]...); held != w.config.Shards {
@@ -116,9 +103,9 @@ func TestSimulatedQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
 				t.Errorf("%v has the owners %v: %s", n, s.Table().Members(), s.Explain())
 			}
 		}
-		for _, n := range w.Nodes() {
-			if w.shards[n].LastGoodTable(); w.finding(n, "no_majority") != "" {
-				t.Error(w.finding(n, "no_majority"))
+		for i, n := range w.Nodes() {
+			if got, want := len(w.shards[n].LastGoodTable().Members()), []int{2, 2, 3, 3, 3}[i]; got != want {
+				t.Errorf("%v routes to %d members, want %d", n, got, want)
 			}
 		}
 		w.Heal()

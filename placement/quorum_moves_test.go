@@ -114,7 +114,7 @@ func TestSimulatedQuorumMovesThousandsOfShards(t *testing.T) {
 
 func TestSimulatedQuorumKeepsPromises(t *testing.T) {
 	testenv.Slow(t)
-	forBothStages(t, 5, worldOptions{}, func(t *testing.T, w *world) {
+	forEachSeed(t, 5, worldOptions{}, func(t *testing.T, w *world) {
 		s := w.shards[w.holder(0)]
 		if fence, d := s.Promise(0); fence != s.Fence(0) || d != 500*time.Millisecond {
 			t.Errorf("the promise is %d for %v, and the token %d", fence, d, s.Fence(0))
@@ -127,7 +127,7 @@ func TestSimulatedQuorumKeepsPromises(t *testing.T) {
 }
 
 func TestSimulatedQuorumReleaseReturnsTheToken(t *testing.T) {
-	forBothStages(t, 3, worldOptions{}, func(t *testing.T, w *world) {
+	forEachSeed(t, 3, worldOptions{}, func(t *testing.T, w *world) {
 		s := w.shards[w.holder(0)]
 		fence := s.Fence(0)
 		got := []uint64{s.Release(0, "next"), s.Fence(0)}

@@ -34,9 +34,6 @@ func TestQuorumSettingsAreChecked(t *testing.T) {
 		}{
 			{placement.Config{Shards: 1, Quorum: (*quorum.Group)(nil)}, "Quorum is a nil or empty *quorum.Group"},
 			{placement.Config{Shards: 1, Quorum: &quorum.Group{}}, "Quorum is a nil or empty *quorum.Group"},
-			{placement.Config{Shards: 1, KeepGossipLease: true}, "KeepGossipLease is set without Quorum"},
-			{placement.Config{Shards: 1, Quorum: group, HoldWithoutMajority: true}, "HoldWithoutMajority is set with Quorum"},
-			{placement.Config{Shards: 1, Quorum: group, MajorityTimeout: 1}, "MajorityTimeout is set with Quorum"},
 			{placement.Config{Shards: locks.MaxSlots + 1, Quorum: group}, "use 1 to 262144"},
 		} {
 			if _, err := placement.Start(node, c.config); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -87,26 +84,6 @@ func TestQuorumHoldsWithoutAllocation(t *testing.T) {
 	if allocations := testing.AllocsPerRun(100, func() { shards.Holds([]byte(key)) }); allocations > 0 {
 		t.Errorf("%v allocations", allocations)
 	}
-}
-
-func TestQuorumWaitsUntilADeadRivalIsForgotten(t *testing.T) {
-	withMembers(t, "a b old", func(t *testing.T, members []member) {
-		members[2].open(t, placement.Config{Shards: 1})
-		shards := members[0].open(t, placement.Config{Shards: 1, Quorum: startGroup(t, members[0].Node, 1)})
-		time.Sleep(time.Second)
-		members[2].Close()
-		time.Sleep(20 * time.Second)
-		if shards.HoldsShard(0) || !strings.HasSuffix(shards.Explain(), "hearsay forget old") {
-			t.Fatalf("holds: %v; %s", shards.HoldsShard(0), shards.Explain())
-		}
-		if err := members[1].Forget("old"); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(5 * time.Second)
-		if !shards.HoldsShard(0) || shards.Explain() != "" {
-			t.Errorf("after the remedy: %s", shards.Explain())
-		}
-	})
 }
 
 // A program may keep its parts in one struct, and pass that as its quorum.

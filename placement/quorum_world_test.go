@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -22,7 +21,7 @@ var quorumSeeds = flag.Int("quorum-seeds", 1, "the number of seeds for each simu
 const (
 	// repairLimit is the time after a repair in which a quorum must have all shards held.
 	repairLimit = 15 * time.Second
-	// settleLimit also covers a bootstrap, the gossip lease, and a member that delays its return.
+	// settleLimit also covers a bootstrap, and a member that delays its return.
 	settleLimit = 2 * time.Minute
 )
 
@@ -31,8 +30,6 @@ type world struct {
 	*sim.Cluster
 	t *testing.T
 	worldOptions
-	// stages has the stage for the next process of a node, if it is not that of the options.
-	stages  map[*sim.Node]placement.Stage
 	shards  map[*sim.Node]*placement.Shards
 	groups  map[*sim.Node]*quorum.Group
 	holders placementtest.OneHolder
@@ -40,13 +37,10 @@ type world struct {
 
 type worldOptions struct {
 	sim.Options
-	// config has 16 shards by default, and stage is StageQuorum.
+	// config has 16 shards by default.
 	config placement.Config
-	stage  placement.Stage
 	// candidates is the number of nodes that may vote, or 0 for all.
 	candidates int
-	// wrap replaces what a placement gets of its node and its group.
-	wrap func(*sim.Node, *placement.Config) hearsay.AnyNode
 	// serve runs in each process.
 	serve func(*world, *sim.Node)
 }
@@ -54,9 +48,9 @@ type worldOptions struct {
 // newWorld returns a world in which each member holds its share.
 func newWorld(t *testing.T, o worldOptions) *world {
 	t.Helper()
-	o.config.Shards, o.stage = cmp.Or(o.config.Shards, 16), cmp.Or(o.stage, placement.StageQuorum)
+	o.config.Shards = cmp.Or(o.config.Shards, 16)
 	w := &world{
-		t: t, worldOptions: o, stages: map[*sim.Node]placement.Stage{},
+		t: t, worldOptions: o,
 		shards: map[*sim.Node]*placement.Shards{}, groups: map[*sim.Node]*quorum.Group{},
 	}
 	o.Main, o.SeedNodes = w.start, o.Nodes
@@ -82,14 +76,9 @@ func (w *world) start(n *sim.Node) (err error) {
 	if w.groups[n], err = quorum.Start(n, quorum.Config{Expect: expect}); err != nil {
 		return err
 	}
-	config, node := w.config, hearsay.AnyNode(n)
-	if stage := cmp.Or(w.stages[n], w.stage); stage != placement.StageGossip {
-		config.Quorum, config.KeepGossipLease = w.groups[n], stage == placement.StageBoth
-	}
-	if w.wrap != nil {
-		node = w.wrap(n, &config)
-	}
-	if w.shards[n], err = placement.Start(node, config); err != nil {
+	config := w.config
+	config.Quorum = w.groups[n]
+	if w.shards[n], err = placement.Start(n, config); err != nil {
 		return err
 	}
 	w.holders.Add(n, w.shards[n])
@@ -168,25 +157,6 @@ func (w *world) stop(nodes ...*sim.Node) {
 	w.until("a clean stop", func() bool { return !slices.ContainsFunc(nodes, (*sim.Node).Running) }, settleLimit)
 }
 
-// restartAt stops a node cleanly, and starts it at a stage.
-func (w *world) restartAt(stage placement.Stage, n *sim.Node) {
-	w.t.Helper()
-	w.stop(n)
-	w.stages[n] = stage
-	n.Start()
-}
-
-// finding returns the text of a node's finding of a kind, or "".
-func (w *world) finding(n *sim.Node, kind string) string {
-	findings, _ := n.Findings() // a stopped node has none
-	for _, f := range findings {
-		if f.Kind == kind {
-			return f.String()
-		}
-	}
-	return ""
-}
-
 // forEachSeed runs a test in a new world with some nodes for each seed.
 func forEachSeed(t *testing.T, nodes int, o worldOptions, test func(*testing.T, *world)) {
 	sim.Seeds(t, *quorumSeeds, func(t *testing.T, seed uint64) {
@@ -196,21 +166,19 @@ func forEachSeed(t *testing.T, nodes int, o worldOptions, test func(*testing.T, 
 	})
 }
 
-// forBothStages is forEachSeed for the two stages that have a quorum.
-func forBothStages(t *testing.T, nodes int, o worldOptions, test func(*testing.T, *world)) {
-	for _, o.stage = range []placement.Stage{placement.StageBoth, placement.StageQuorum} {
-		t.Run(string(o.stage), func(t *testing.T) { forEachSeed(t, nodes, o, test) })
+// skewClocks sets the clocks hours apart.
+func (w *world) skewClocks() {
+	for i, hours := range w.Rand().Perm(len(w.Nodes())) {
+		w.Nodes()[i].ShiftClock(time.Duration(hours) * time.Hour)
 	}
 }
-
-func (w *world) upTo(d time.Duration) time.Duration { return draw.Below(w.Rand(), d) }
 
 func (w *world) describe() string {
 	var b strings.Builder
 	for _, n := range w.running() {
 		s := w.shards[n]
-		fmt.Fprintf(&b, "%v at stage %s: holds %d, sees %d members and %d owners. %s\n",
-			n, cmp.Or(w.stages[n], w.stage), w.heldBy(n), n.View().Len(), len(s.Table().Members()), s.Explain())
+		fmt.Fprintf(&b, "%v: holds %d, sees %d members and %d owners. %s\n",
+			n, w.heldBy(n), n.View().Len(), len(s.Table().Members()), s.Explain())
 	}
 	return b.String()
 }

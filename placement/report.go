@@ -15,7 +15,8 @@ type reported struct {
 	held int
 	// isOwnerless is true if the finding "no_owner" applies.
 	isOwnerless bool
-	lease       leaseFindings
+	// noLeases is the finding "gossip_lease" or "lease_without_quorum", or nil.
+	noLeases *hearsay.Finding
 	// overload is the finding "uneven_zones", or nil.
 	overload *hearsay.Finding
 }
@@ -28,10 +29,12 @@ func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.con
 func (s *Shards) report() {
 	now := reported{
 		table:       s.Table(),
-		held:        s.leaseSource.heldCount(),
 		isOwnerless: s.checkOwnerless(),
-		lease:       s.leaseSource.findings(),
+		noLeases:    s.withoutQuorum.Load(),
 		overload:    s.longOverload(),
+	}
+	if s.lease != nil {
+		now.held, now.noLeases = s.lease.held.Count(), s.lease.guard.finding.Load()
 	}
 	if s.isClosed || now == s.reported {
 		return
@@ -48,7 +51,7 @@ func (s *Shards) report() {
 	if now.isOwnerless {
 		findings = append(findings, s.noOwner())
 	}
-	for _, f := range []*hearsay.Finding{now.lease.twoHolders, now.lease.skippedStage, now.overload} {
+	for _, f := range []*hearsay.Finding{now.noLeases, now.overload} {
 		if f != nil {
 			findings = append(findings, *f)
 		}

@@ -66,6 +66,11 @@ func (s *Shards) parseEntry(p *hearsayv1.PlacementSettings) (found settings, rea
 	return settings{p.Rule, p.Shards, p.Copies, p.Weight, p.Filter, p.Session == sessionNone}, ready, true
 }
 
+// usesQuorum reports whether the member with an entry, which may be nil, has Config.Quorum.
+func usesQuorum(p *hearsayv1.PlacementSettings) bool {
+	return p.GetStage() == hearsayv1.PlacementStageQuorum || p.GetStage() == hearsayv1.PlacementStageBoth
+}
+
 // publish replaces this member's entry. The caller holds mu.
 func (s *Shards) publish() error {
 	s.isUnpublished = false
@@ -76,11 +81,14 @@ func (s *Shards) publish() error {
 		Weight: s.own.weight,
 		Filter: s.own.filter,
 		Annex:  s.advert,
+		Stage:  hearsayv1.PlacementStageNone,
 	}
 	if s.handover != nil {
 		p.Ready = s.handover.ready
 	}
-	s.leaseSource.describe(p)
+	if s.lease != nil {
+		s.lease.describe(p)
+	}
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
 }
 

@@ -43,22 +43,21 @@ type Shards struct {
 	isSharded bool
 	// own has the values of config that this member publishes.
 	own settings
-	// leaseSource decides which shards this member holds. open sets it once.
-	leaseSource leaseSource
+	// lease decides which shards this member holds. It is nil without Config.Quorum. open sets it once.
+	lease *lease
 	// stop ends the main loop, and removes the placement from the node's readiness, Drain and Leave.
 	stop context.CancelFunc
 
 	// current has the latest table. Lookups load it without a lock, and replace stores it under mu.
 	current atomic.Pointer[snapshot]
-	// awaitsSession is true while the table may lack this member because it has had no session with its quorum yet. A
-	// lease that needs a session sets it at the start, and update clears it for good.
+	// awaitsSession is true while the table may lack this member because it has had no session with its quorum yet. The
+	// lease sets it at the start, and update clears it for good.
 	awaitsSession atomic.Bool
 	// hasEntered is true once a table has been computed after this member has joined the cluster and, if it needs one,
 	// got its session. Until then, the member does not know which shards it will own.
 	hasEntered atomic.Bool
-	// sharesCopies is true if the table uses the greatest Config.Copies of all members. They then agree on the owners
-	// while a rolling restart changes that setting.
-	sharesCopies bool
+	// withoutQuorum is the finding "lease_without_quorum", or nil while the program has asked for no lease that it cannot get.
+	withoutQuorum atomic.Pointer[hearsay.Finding]
 
 	// updating serializes calls of update and of Filter.Accept. Lock it before mu.
 	updating sync.Mutex
@@ -72,8 +71,6 @@ type Shards struct {
 	handover *handover
 	// isUnpublished is true if this member's entry has changed since the last call of publish.
 	isUnpublished bool
-	// isReviewDue is true while the timer of reviewReleases runs.
-	isReviewDue bool
 	// reported has the inputs of the last report to the node.
 	reported reported
 	// advert has the opaque bytes that package sharded publishes in this member's entry. It is nil without that
@@ -119,7 +116,6 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	s.sharesCopies = s.isSharded && s.leaseSource.allowsChangeOfCopies()
 	ctx, cancel := context.WithCancel(context.Background())
 	remove := s.joinLifecycle()
 	s.stop = func() {
@@ -127,7 +123,9 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 		cancel()
 	}
 	s.update(always)
-	s.leaseSource.start()
+	if s.lease != nil {
+		node.Go(s.lease.watch)
+	}
 	node.Go(func() {
 		defer s.Close() // the node has ended
 		for range node.Views(ctx) {
@@ -159,11 +157,13 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	return s
 }
 
-// open chooses the lease, and publishes this member's entry unless the node is an observer.
+// open opens the lease if there is a quorum, and publishes this member's entry. An observer needs neither.
 func (s *Shards) open() (err error) {
 	if s.node.Observer() {
-		s.leaseSource, err = chooseLeaseSource(s)
-		return err
+		if s.config.Quorum != nil {
+			return errors.New("placement: Quorum is set on an observer, which holds no shards: leave it unset")
+		}
+		return nil
 	}
 	if s.config.Handover > 0 {
 		s.handover = newHandover(s.config.Shards)
@@ -171,15 +171,22 @@ func (s *Shards) open() (err error) {
 	if s.replica.Own().Placements[s.config.Name] != nil {
 		return fmt.Errorf("%w: %q", ErrOpen, s.config.Name)
 	}
-	s.leaseSource, err = chooseLeaseSource(s)
-	if err != nil {
-		return err
+	if s.config.Quorum != nil {
+		if s.lease, err = openLease(s); err != nil {
+			return err
+		}
 	}
 	if err := s.publish(); err != nil {
-		s.leaseSource.close()
+		s.closeLease()
 		return fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	return nil
+}
+
+func (s *Shards) closeLease() {
+	if s.lease != nil {
+		s.lease.close()
+	}
 }
 
 // Close withdraws this node from the placement, after waiting for any Promise to expire. Other members take over its
@@ -195,7 +202,7 @@ func (s *Shards) Close() {
 	}
 	s.isClosed = true
 	s.setMembers(nil, s.config.Copies) // so the node holds no shard
-	s.leaseSource.close()
+	s.closeLease()
 	s.stop()
 	s.node.Report(s.library(), hearsay.Report{})
 	// An error means that the node has ended or is an observer. It has no settings then.
@@ -229,10 +236,13 @@ func (s *Shards) update(mode updateMode) {
 		s.awaitsSession.Store(false)
 		s.replace(s.Table()) // wakes WaitSettled
 	}
-	hasContactChanged := s.leaseSource.followMembers(found)
+	if s.lease != nil && !s.isClosed {
+		s.lease.guard.follow(found)
+		s.lease.review()
+	}
 	_ = s.publishIfChanged() // fails only after the end of the node
 	s.report()
-	if mode == always || found.isRelevant || hasContactChanged {
+	if mode == always || found.isRelevant {
 		s.wake()
 	}
 	s.mu.Unlock()

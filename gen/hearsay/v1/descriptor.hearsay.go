@@ -217,7 +217,7 @@ const fileDescriptorSet = "" +
 	"ype\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fre" +
 	"sponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.co" +
 	"m/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv" +
-	"1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhearsa" +
+	"1b\x06proto3\n\x84\b\n\x1ahearsay/v1/placement.proto\x12\nhearsa" +
 	"y.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacement" +
 	"State\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placement" +
 	"State.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPla" +
@@ -232,26 +232,26 @@ const fileDescriptorSet = "" +
 	"\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12\x1c\n" +
 	"\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r \x01" +
 	"(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmissesQ" +
-	"uorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSPE" +
-	"CIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_" +
-	"STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMENT_" +
-	"SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPSE" +
-	"D\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/he" +
-	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1ch" +
-	"earsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18" +
-	"\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Repo" +
-	"rt.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03" +
-	" \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfinding" +
-	"s\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04" +
-	"keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v" +
-	"2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\r" +
-	"SettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05" +
-	"value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12" +
-	"\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06" +
-	"remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 " +
-	"\x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10" +
-	"\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12" +
-	"\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hear" +
-	"say-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pro" +
-	"to3"
+	"uorum*\x81\x01\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSP" +
+	"ECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT" +
+	"_STAGE_QUORUM\x10\x02\x12\x18\n\x14PLACEMENT_STAGE_NONE\x10\x03*o\n\x10Pla" +
+	"cementSession\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED\x10\x00" +
+	"\x12\x1c\n\x18PLACEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESS" +
+	"ION_NONE\x10\x02B<Z:github.com/hearsay-gossip/hearsay/" +
+	"gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/" +
+	"report.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations" +
+	".proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsetti" +
+	"ngs\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-" +
+	"\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.Rep" +
+	"ortFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hea" +
+	"rsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR" +
+	"\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportK" +
+	"eyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18" +
+	"\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFi" +
+	"nding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"" +
+	"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfinge" +
+	"rprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\ne" +
+	"xpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\ta" +
+	"uthorityB<Z:github.com/hearsay-gossip/hearsay/ge" +
+	"n/hearsay/v1;hearsayv1b\x06proto3"

@@ -24,8 +24,8 @@ type PlacementSettings struct {
 	// The shards whose data the member has. Shard i is bit i%8 of byte i/8. It is empty if the
 	// member opened the placement without handover.
 	Ready []byte
-	// The shards that the member claims: it holds them, or will hold them if no other member claims
-	// them. They have the form of ready. It is empty if no program on the member uses Shards.Holds.
+	// The shards that a member of release 0.6 claims with the gossip lease, in the form of ready.
+	// It is empty if no program on the member has asked for that lease.
 	Claims []byte
 	// The greatest fencing token that the member knew when it published these settings.
 	Fence uint64
@@ -35,7 +35,7 @@ type PlacementSettings struct {
 	Stage PlacementStage
 	// Whether the member can hold shards with its quorum.
 	Session PlacementSession
-	// The member may hold shards without the gossip lease, so members that have only that lease
+	// The member may hold shards with its quorum, so members that have only the gossip lease
 	// must hold none.
 	Exclusive bool
 	// A member that this one sees as dead may be running with the gossip lease alone. A member at

@@ -4,7 +4,7 @@ package hearsayv1
 
 import "strconv"
 
-// PlacementStage is a stage of the switch from the gossip lease to a quorum.
+// PlacementStage says which leases a member needs. Only release 0.6 has the gossip lease.
 type PlacementStage int32
 
 const (
@@ -14,6 +14,8 @@ const (
 	PlacementStageBoth PlacementStage = 1
 	// A lock of the quorum alone.
 	PlacementStageQuorum PlacementStage = 2
+	// The member has no quorum, and holds nothing. Release 0.6 reads this as the stage before.
+	PlacementStageNone PlacementStage = 3
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -25,6 +27,8 @@ func (v PlacementStage) String() string {
 		return "Both"
 	case PlacementStageQuorum:
 		return "Quorum"
+	case PlacementStageNone:
+		return "None"
 	default:
 		return "PlacementStage(" + strconv.Itoa(int(v)) + ")"
 	}

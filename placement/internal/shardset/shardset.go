@@ -13,15 +13,6 @@ type Set []uint64
 // New returns an empty set for a placement with the given number of shards.
 func New(shards int) Set { return make(Set, (shards+63)/64) }
 
-// Full returns the set of all shards of a placement.
-func Full(shards int) Set {
-	b := New(shards)
-	for shard := range shards {
-		b.Add(shard)
-	}
-	return b
-}
-
 // Has reports whether shard is in the set.
 func (b Set) Has(shard int) bool { return b[shard/64]>>(shard%64)&1 == 1 }
 
@@ -49,13 +40,6 @@ func (b Set) Encode(shards int) []byte {
 		encoded = binary.LittleEndian.AppendUint64(encoded, word)
 	}
 	return encoded[:(shards+7)/8]
-}
-
-// EncodedWord returns the word with the index at from a result of Encode. Missing bytes count as 0.
-func EncodedWord(encoded []byte, at int) uint64 {
-	var word [8]byte
-	copy(word[:], encoded[min(8*at, len(encoded)):])
-	return binary.LittleEndian.Uint64(word[:])
 }
 
 // Count returns the number of shards in the set.

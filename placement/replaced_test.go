@@ -41,11 +41,10 @@ func replaceHolder(t *testing.T, isCut, takeover bool) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = node.Close() })
-		s, err := placement.Start(node, placement.Config{Shards: shards})
+		s, err := placement.Start(node, placement.Config{Shards: shards, Quorum: startGroup(t, node, 3)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.HoldsShard(0)
 		nodes, all = append(nodes, node), append(all, s)
 	}
 	watch := func(d time.Duration) {
@@ -70,7 +69,7 @@ func replaceHolder(t *testing.T, isCut, takeover bool) {
 			network.Cut(other.LocalAddr(), old)
 		}
 	}
-	watch(splitTime)
+	watch(repairLimit)
 }
 
 func holdersOf(all []*placement.Shards, shard int) (count int) {

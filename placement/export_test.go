@@ -1,4 +1,4 @@
 package placement
 
-// Explain is for the tests in contact_test.go.
+// Explain is for the tests of explanations.
 func (s *Shards) Explain() string { return s.explain() }

@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -23,6 +24,7 @@ type holders struct {
 	t *testing.T
 	// shards are those of the latest process, by node ID.
 	shards map[string]*placement.Shards
+	groups map[string]placement.Quorum
 	// last has the latest holder of each shard, with its fencing token.
 	last []holder
 }
@@ -35,8 +37,13 @@ type holder struct {
 // startHolders starts a cluster, and opens a placement on each node. changed may be nil.
 func startHolders(t *testing.T, options sim.Options, config placement.Config, changed func(*sim.Node, placement.Change)) *holders {
 	t.Helper()
-	h := &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, config.Shards)}
+	h := &holders{t: t, shards: map[string]*placement.Shards{}, groups: map[string]placement.Quorum{}, last: make([]holder, config.Shards)}
 	options.Main = func(n *sim.Node) (err error) {
+		config := config
+		if config.Quorum, err = quorum.Start(n, quorum.Config{Expect: options.Nodes}); err != nil {
+			return err
+		}
+		h.groups[n.ID()] = config.Quorum
 		h.shards[n.ID()], err = follow(n, config, func(c placement.Change) {
 			if changed != nil {
 				changed(n, c)
@@ -53,8 +60,7 @@ func startHolders(t *testing.T, options sim.Options, config placement.Config, ch
 	return h
 }
 
-// inOrder iterates over the placements by node ID. The first call of Fence starts a member's gossip lease, so the random order
-// of a map would make a simulation unrepeatable.
+// inOrder iterates over the placements by node ID.
 func (h *holders) inOrder() iter.Seq2[string, *placement.Shards] {
 	ids := slices.Sorted(maps.Keys(h.shards))
 	return func(yield func(string, *placement.Shards) bool) {
@@ -124,81 +130,11 @@ func (h *holders) run(d time.Duration) {
 	}
 }
 
-// The longest times without a holder, for the default probe interval of a second.
-const (
-	// plannedTime has two views, of the old holder and the new one, and joinTime also Contact.Lag.
-	plannedTime = 500 * time.Millisecond
-	joinTime    = 3*time.Second + plannedTime
-	// crashTime has three periods until an accusation, four until the death, and Contact.DeathLag.
-	crashTime = (3+4+1)*time.Second + plannedTime
-	// splitTime is crashTime if the accuser is lost, too. The next member takes its place after three periods, and
-	// the members that are left can need as long for a second accusation.
-	splitTime = crashTime + (3+3)*time.Second
-)
-
-// The times of planned changes are those in docs/reference/gossip-lease.md.
-func TestSimulatedTimeWithoutHolder(t *testing.T) {
-	testenv.Slow(t)
-	for _, c := range []struct {
-		name           string
-		fault          func(h *holders)
-		usual, longest time.Duration
-	}{
-		{"join", func(h *holders) { h.Add("new").Start() }, joinTime, joinTime},
-		{"close", func(h *holders) { h.shards["n1"].Close() }, plannedTime, plannedTime},
-		{"unhealthy", func(h *holders) { _ = h.Node("n1").SetHealth(hearsay.HealthUnhealthy) }, plannedTime, plannedTime},
-		{"leave", func(h *holders) { h.Node("n1").Leave() }, plannedTime, plannedTime},
-		{"crash", func(h *holders) { h.Node("n1").Crash() }, 7 * time.Second, crashTime},
-		{"pause", func(h *holders) { h.Node("n1").Pause(time.Minute) }, 7 * time.Second, crashTime},
-		{"split", func(h *holders) { h.Split(h.Nodes()[:2]) }, 8 * time.Second, splitTime},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			times := []time.Duration{timeWithoutHolder(t, testenv.Seed(1), c.fault, c.longest)}
-			for seed := uint64(2); seed <= 7 && c.usual < c.longest; seed++ {
-				times = append(times, timeWithoutHolder(t, testenv.Seed(seed), c.fault, c.longest))
-			}
-			t.Logf("without a holder for %v", times)
-			mean := time.Duration(0)
-			for _, d := range times {
-				mean += d / time.Duration(len(times))
-			}
-			if mean > c.usual || slices.Max(times) > c.longest {
-				t.Errorf("without a holder for %v, want a mean of %v at most, and never more than %v", times, c.usual, c.longest)
-			}
-		})
-	}
-}
-
-// timeWithoutHolder returns for how long a fault leaves a shard without a holder.
-func timeWithoutHolder(t *testing.T, seed uint64, fault func(h *holders), limit time.Duration) (longest time.Duration) {
-	t.Helper()
-	h := startHolders(t, sim.Options{Nodes: 5, Seed: seed}, placement.Config{Shards: 16}, nil)
-	h.await(5*time.Second, "start", h.areAllHeld)
-	h.run(10 * time.Second)
-	before, since := slices.Clone(h.last), h.Now()
-	fault(h)
-	h.await(limit+2*time.Second, "another holder", func() bool {
-		if h.areAllHeld() {
-			since = h.Now()
-		}
-		longest = max(longest, h.Now()-since)
-		return h.areAllHeld() && !slices.Equal(h.last, before)
-	})
-	h.Heal()
-	h.run(70 * time.Second)
-	h.await(5*time.Second, "end", h.areAllHeld)
-	return longest
-}
-
 // custody moves shards as a service does: a new owner loads a shard, and gets it from the previous holder.
 func (h *holders) custody(n *sim.Node, c placement.Change) {
 	self := h.shards[n.ID()]
 	if slices.Contains(c.To, n.ID()) && !slices.Contains(c.From, n.ID()) {
-		n.Go(func() {
-			if n.Await(n.Context(time.Minute), func() bool { return n.Contact().Majority }) == nil {
-				n.After(10*time.Millisecond, func() { self.SetReady(c.Shard) })
-			}
-		})
+		n.After(10*time.Millisecond, func() { self.SetReady(c.Shard) })
 	}
 	if len(c.To) == 0 || c.To[0] == n.ID() {
 		return
@@ -214,7 +150,6 @@ func (h *holders) custody(n *sim.Node, c placement.Change) {
 	}
 }
 
-// A new member does not take shards by time in its first 3 seconds.
 func TestCustodyTakesMilliseconds(t *testing.T) {
 	for _, copies := range []int{1, 2} {
 		var h *holders
@@ -338,7 +273,10 @@ func startSlow(t *testing.T) (h *holders, isSlow *bool) {
 	var err error
 	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) (err error) {
 		hangs := func() bool { return n.ID() == "n0" && *isSlow }
-		h.shards[n.ID()], err = placement.Start(slowNode{n, hangs}, placement.Config{Shards: 16})
+		group, err := quorum.Start(n, quorum.Config{Expect: 3})
+		if err == nil {
+			h.shards[n.ID()], err = placement.Start(slowNode{n, hangs}, placement.Config{Shards: 16, Quorum: group})
+		}
 		return err
 	}})
 	if err != nil {
@@ -351,7 +289,7 @@ func startSlow(t *testing.T) (h *holders, isSlow *bool) {
 	return h, isSlow
 }
 
-// The claims of a member protect its shards from members with other tables.
+// The locks of a member protect its shards from members with other tables.
 func TestMemberWithOldTableKeepsItsShards(t *testing.T) {
 	h, isSlow := startSlow(t)
 	count := h.held("n0")
@@ -364,9 +302,9 @@ func TestMemberWithOldTableKeepsItsShards(t *testing.T) {
 	h.await(time.Second, "after the update", func() bool { return h.areAllHeld() && h.held("n0") < count })
 }
 
-// While n0 was paused, others have taken its shards. When it returns, it must claim them again, also if its
+// While n0 was paused, others have taken its shards. When it returns, it must ask for their locks again, also if its
 // placement does not know that yet. The rule of startSlow finds two holders, and an old token.
-func TestPausedMemberWithOldTableClaimsItsShardsAgain(t *testing.T) {
+func TestPausedMemberWithOldTableAcquiresItsShardsAgain(t *testing.T) {
 	h, isSlow := startSlow(t)
 	h.Node("n0").Pause(20 * time.Second)
 	h.await(20*time.Second, "takeover", func() bool { return h.held("n1", "n2") == 16 })
@@ -375,47 +313,8 @@ func TestPausedMemberWithOldTableClaimsItsShardsAgain(t *testing.T) {
 	h.await(10*time.Second, "after the update", func() bool { return h.areAllHeld() && h.held("n0") > 0 })
 }
 
-// Members that start together first see only each other. They must meet the others within Contact.Lag, or they
-// are a cluster of their own. So the seeds restart without a leave: the others then keep probing them.
-func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 5, SeedNodes: 2, Seed: testenv.Seed(1)}, placement.Config{Shards: 16}, nil)
-	h.await(10*time.Second, "start", h.areAllHeld)
-	h.run(10 * time.Second)
-	seeds := h.Nodes()[:2]
-	h.Split(seeds)
-	for _, n := range seeds {
-		n.Restart()
-	}
-	h.run(seeds[0].Contact().Lag / 3)
-	for _, n := range seeds {
-		if n.View().Len() != len(seeds) || !n.Contact().Majority {
-			t.Fatalf("%v sees %d members, and has %+v: want a majority of the seeds alone", n, n.View().Len(), n.Contact())
-		}
-	}
-	h.Heal()
-	h.run(20 * time.Second)
-	h.await(5*time.Second, "end", h.areAllHeld)
-}
-
-// In a large cluster, some members happen to probe only their own side of a split. They must learn of it from the
-// suspicions of the others.
-func TestSimulatedLuckyProbesDoNotHideASplit(t *testing.T) {
-	testenv.Slow(t)
-	h := startHolders(t, sim.Options{Nodes: 41, Seed: testenv.Seed(1), Converged: true}, placement.Config{Shards: 4}, nil)
-	h.await(10*time.Second, "start", h.areAllHeld)
-	h.run(5 * time.Second)
-	smaller := h.Nodes()[:20]
-	h.Split(smaller)
-	h.run(smaller[0].Contact().Lag)
-	for _, n := range smaller {
-		if n.Contact().Majority {
-			t.Errorf("seed %d: %v has the majority on the smaller side", testenv.Seed(1), n)
-		}
-	}
-}
-
-// On a slow network, two members can both see themselves as the first owner, and claim a shard.
-func TestConcurrentClaims(t *testing.T) {
+// On a slow network, two members can both see themselves as the first owner, and ask for its lock.
+func TestConcurrentFirstOwners(t *testing.T) {
 	testenv.Slow(t)
 	for seed := range uint64(3) {
 		h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(seed), Link: sim.Link{Latency: 100 * time.Millisecond, Spread: 200 * time.Millisecond}}, placement.Config{Shards: 16}, nil)
@@ -428,49 +327,6 @@ func TestConcurrentClaims(t *testing.T) {
 	}
 }
 
-// lateNode has Majority for as long as Contact allows: until DeathLag after the first of the others sees it as dead.
-type lateNode struct {
-	*sim.Node
-	isDead func() bool
-}
-
-func (n lateNode) Contact() hearsay.Contact {
-	contact := n.Node.Contact()
-	contact.Majority = contact.Majority || !n.isDead()
-	return contact
-}
-
-func TestShardsOfDeadMemberWait(t *testing.T) {
-	h := &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, 16)}
-	diedAt := time.Duration(0)
-	isDead := func() bool {
-		for _, other := range h.Nodes()[1:] {
-			if m, _ := other.View().Get("n0"); m.Status == hearsay.StatusDead && diedAt == 0 {
-				diedAt = h.Now()
-			}
-		}
-		return diedAt > 0 && h.Now()-diedAt >= h.Node("n1").Contact().DeathLag
-	}
-	var err error
-	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
-		node := hearsay.AnyNode(n)
-		if n.ID() == "n0" {
-			node = lateNode{n, isDead}
-		}
-		shards, err := placement.Start(node, placement.Config{Shards: 16})
-		h.shards[n.ID()] = shards
-		return err
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(h.Close)
-	h.Always("one holder", h.check)
-	h.await(10*time.Second, "start", h.areAllHeld)
-	h.Split(h.Nodes()[:1])
-	h.await(crashTime, "split", func() bool { return h.held("n1", "n2") == 16 })
-}
-
 func TestCloseAndOpenAgain(t *testing.T) {
 	config := placement.Config{Shards: 16}
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, nil)
@@ -481,6 +337,7 @@ func TestCloseAndOpenAgain(t *testing.T) {
 	if h.held("n0") > 0 || old.Release(h.held()%16, "n1") > 0 {
 		t.Error("the node holds shards after Close")
 	}
+	config.Quorum = h.groups["n0"]
 	var err error
 	if h.shards["n0"], err = placement.Start(h.Node("n0"), config); err != nil {
 		t.Fatal(err)
@@ -497,6 +354,7 @@ func TestMemberWithOtherSettingsHoldsNothing(t *testing.T) {
 		h.run(10 * time.Second)
 		h.shards["n0"].Close()
 		h.await(10*time.Second, "two members", h.areAllHeld)
+		other.Quorum = h.groups["n0"]
 		shards, err := placement.Start(h.Node("n0"), other)
 		if err != nil {
 			t.Fatal(err)
@@ -516,28 +374,8 @@ func TestMemberWithOtherSettingsHoldsNothing(t *testing.T) {
 	}
 }
 
-func TestHoldWithoutMajority(t *testing.T) {
-	testenv.Slow(t)
-	for _, holds := range []bool{false, true} {
-		h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16, HoldWithoutMajority: holds}, nil)
-		h.await(10*time.Second, "start", h.areAllHeld)
-		h.Nodes()[0].Crash()
-		h.Nodes()[1].Crash()
-		h.Nodes()[2].Crash()
-		if err := h.Until(h.areAllHeld, 30*time.Second); (err == nil) != holds {
-			t.Errorf("HoldWithoutMajority %v: the last 2 of 5 members hold %d of 16 shards", holds, h.held())
-		}
-	}
-}
-
-// BenchmarkHolds measures a real node: Contact and a look-up.
+// BenchmarkHolds measures a real node.
 func BenchmarkHolds(b *testing.B) {
-	for _, stage := range []placement.Stage{placement.StageGossip, placement.StageBoth, placement.StageQuorum} {
-		b.Run(string(stage), func(b *testing.B) { benchmarkHolds(b, stage) })
-	}
-}
-
-func benchmarkHolds(b *testing.B, stage placement.Stage) {
 	network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
 	if err != nil {
 		b.Fatal(err)
@@ -548,11 +386,7 @@ func benchmarkHolds(b *testing.B, stage placement.Stage) {
 		b.Fatal(err)
 	}
 	defer node.Close()
-	config := placement.Config{Shards: 4096, KeepGossipLease: stage == placement.StageBoth}
-	if stage != placement.StageGossip {
-		config.Quorum = startGroup(b, node, 1)
-	}
-	shards, err := placement.Start(node, config)
+	shards, err := placement.Start(node, placement.Config{Shards: 4096, Quorum: startGroup(b, node, 1)})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -585,23 +419,3 @@ func follow(n *sim.Node, config placement.Config, changed func(placement.Change)
 	return shards, err
 }
 
-// A releases a shard to B, which does not use the offer, and takes the shard back. If it could now offer the shard to C,
-// both B and C might take it without waiting.
-func TestNoSecondOfferWhileTheFirstMayBeOpen(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 1}, nil)
-	h.await(5*time.Second, "start", h.areAllHeld)
-	h.run(10 * time.Second)
-	a := h.last[0].id
-	others := slices.DeleteFunc([]string{"n0", "n1", "n2"}, func(id string) bool { return id == a })
-	offer := h.shards[a].Release(0, others[0])
-	h.run(900 * time.Millisecond)
-	h.shards[others[0]].Take(0, offer)
-	h.await(5*time.Second, "the first owner takes the shard back", h.areAllHeld)
-	if second := h.shards[a].Release(0, others[1]); offer == 0 || second != 0 || h.held() > 0 {
-		t.Errorf("the offers are %d and %d, and %d members hold the shard", offer, second, h.held())
-	}
-	h.await(5*time.Second, "the first owner takes the shard back again", h.areAllHeld)
-	if h.run(5 * time.Second); h.shards[a].Release(0, others[1]) == 0 {
-		t.Error("there is no offer after all earlier ones have expired")
-	}
-}

@@ -3,12 +3,10 @@ package placement
 import (
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
-// This file has the part of quorumLease that follows the member's session with the quorum, and implements groupLink.
+// This file has the part of lease that follows the member's session with the quorum.
 
 // session decides whether a member offers to own shards. An owner that cannot get locks would leave its shards without a
 // leaseholder. So a member offers from its first lease on, and withdraws if it cannot hold shards while another owner
@@ -40,10 +38,10 @@ const (
 const maxChecksBehind = 5
 
 // canHold reports whether the member would hold the shards whose locks it gets.
-func (q *quorumLease) canHold() bool { return q.hasMajority() && !q.guard.isBarred() }
+func (q *lease) canHold() bool { return q.isValid() && !q.guard.isBarred() }
 
 // reviewSession updates the published state at the end of a review, and starts the checks if the lease is lost.
-func (q *quorumLease) reviewSession() {
+func (q *lease) reviewSession() {
 	switch {
 	case q.session.hasResigned, q.session.isWithdrawn:
 		q.setSession(sessionNone)
@@ -52,18 +50,18 @@ func (q *quorumLease) reviewSession() {
 		q.setSession(sessionWorking)
 	case q.session.state != sessionNone && !q.session.isCheckScheduled:
 		q.session.isCheckScheduled = true
-		q.s.reviewAfter(q.probeInterval, q.checkLostLease)
+		q.reviewAfter(q.probeInterval, q.checkLostLease)
 	}
 }
 
 // checkLostLease runs once per probe interval while an owner cannot hold shards, and decides whether it withdraws.
-func (q *quorumLease) checkLostLease() {
+func (q *lease) checkLostLease() {
 	q.session.isCheckScheduled = false
 	if q.canHold() || q.session.state == sessionNone {
 		return
 	}
 	q.session.checksBehind++
-	if !q.s.hasWorkingSuccessor() {
+	if !q.hasWorkingSuccessor() {
 		q.session.checksBehind = 0
 	}
 	if q.session.checksBehind < maxChecksBehind {
@@ -73,7 +71,7 @@ func (q *quorumLease) checkLostLease() {
 	}
 }
 
-func (q *quorumLease) setSession(state hearsayv1.PlacementSession) {
+func (q *lease) setSession(state hearsayv1.PlacementSession) {
 	if state != q.session.state {
 		q.session.state = state
 		q.s.isUnpublished = true
@@ -81,50 +79,29 @@ func (q *quorumLease) setSession(state hearsayv1.PlacementSession) {
 }
 
 // hasWorkingSuccessor reports whether another member can own and hold shards.
-func (s *Shards) hasWorkingSuccessor() bool {
+func (q *lease) hasWorkingSuccessor() bool {
+	s := q.s
 	view := s.node.View()
 	return slices.ContainsFunc(s.Table().members, func(owner Member) bool {
 		m, _ := view.Get(owner.ID)
 		p := s.entryOf(m)
 		isOtherOwner := owner.Weight > 0 && owner.ID != s.self
-		return isOtherOwner && p != nil && p.Session == sessionWorking
+		usesLeases := usesQuorum(p) || q.guard.isRival(p)
+		return isOtherOwner && usesLeases && p.Session == sessionWorking
 	})
 }
 
 // resign makes this member own no shards, so that the next owners ask for the locks now. In a Leave, the quorum frees the
 // locks well before the other members hear of the leave.
-func (q *quorumLease) resign() {
+func (q *lease) resign() {
 	q.session.hasResigned = true
-	q.s.review()
+	q.review()
 }
 
-func (q *quorumLease) close() {
-	q.stopWatching()
-	q.locks.Close()
-}
-
-func (q *quorumLease) setWithdrawn(isWithdrawn bool) {
+// setWithdrawn makes the member own no shards, or undoes that.
+func (q *lease) setWithdrawn(isWithdrawn bool) {
 	if q.session.isWithdrawn != isWithdrawn {
 		q.session.isWithdrawn = isWithdrawn
-		q.s.review()
+		q.review()
 	}
-}
-
-func (q *quorumLease) lockSet() locks.Set { return q.locks }
-
-func (q *quorumLease) isGroupWorking() bool { return q.service.IsWorking() }
-
-func (q *quorumLease) lineageOf(member string, generation uint64) uint64 {
-	return q.service.LineageOf(member, generation)
-}
-
-func (q *quorumLease) appendLineageSource(sources []any) []any {
-	return append(sources, q.service.Adverts())
-}
-
-func (q *quorumLease) lacksSession() bool { return !q.hasMajority() }
-
-func (q *quorumLease) explainNoOwner(f *hearsay.Finding) {
-	f.Problem += " and can hold shards through the quorum"
-	f.Remedy += "; to check the quorum, run: hearsay quorum status"
 }
