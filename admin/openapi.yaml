@@ -324,7 +324,7 @@ paths:
                   shard: {description: The shard of the key., type: integer}
                   shards: {description: The total number of shards., type: integer}
                   owners: {description: The primary comes first. Empty if no member may own shards., type: array, items: {$ref: "#/components/schemas/Member"}}
-                  holds: {description: This node holds the key. It is false for a placement that is not in the agent's configuration., type: boolean}
+                  holds: {description: This node holds the key. It is false for a placement that has no quorum or is not in the agent's configuration., type: boolean}
                   fence: {description: "The fencing token, which increases whenever the leaseholder changes. 0 unless holds is true.", type: integer, format: int64}
                   valid_seconds: {description: "The length of the lease, measured from before the request was sent. 0 unless holds is true.", type: number}
                   freshness: {$ref: "#/components/schemas/Freshness"}
@@ -433,7 +433,7 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [state, group, recoveries, leader, voters, candidates, sessions, locks, findings, stages]
+                required: [state, group, recoveries, leader, voters, candidates, sessions, locks, findings]
                 properties:
                   state: {description: Only a ready group grants locks., type: string, enum: [forming, ready, no_leader]}
                   group: {description: "The ID of the group, or empty.", type: string}
@@ -462,19 +462,8 @@ paths:
                         seconds_left: {description: "The lock passes on after this time, unless it is renewed.", type: number}
                         stranded: {description: The holder no longer renews the lock., type: boolean}
                   findings: {$ref: "#/components/schemas/Findings"}
-                  stages:
-                    description: The lease that each member uses for each placement.
-                    type: array
-                    items:
-                      type: object
-                      required: [placement, member, stage]
-                      properties:
-                        placement: {type: string}
-                        member: {type: string}
-                        stage: {type: string, enum: [gossip, both, quorum]}
-                        dead: {description: "The member counts as dead, but may still be running.", type: boolean}
               example:
-                {state: ready, group: 220557702e79732b, recoveries: 0, leader: n1, candidates: 1, sessions: 1, findings: [], stages: [],
+                {state: ready, group: 220557702e79732b, recoveries: 0, leader: n1, candidates: 1, sessions: 1, findings: [],
                  voters: [{member: n1, zone: "", persistent: true, present: true}], locks: [{name: billing, member: n1, token: 1798421642184, seconds_left: 4.6}]}
         default: {$ref: "#/components/responses/Error"}
 

@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // Ownership tells which members are responsible for a key.
@@ -18,7 +19,7 @@ type Ownership struct {
 	Shards int `json:"shards"`
 	// Owners lists the owners, primary first. It is empty if no member is eligible to own shards.
 	Owners []hearsay.Member `json:"owners"`
-	// Holds reports whether the node holds the key. It is false for a placement that is not in Config.Placements.
+	// Holds reports whether the node holds the key. It is false for a placement that has no quorum, or is not in Config.Placements.
 	Holds bool `json:"holds"`
 	// Fence is the fencing token. ValidSeconds is the length of the lease, measured from before the request was sent: no
 	// other member holds the key during that time. Both are 0 unless Holds is true. See placement.Shards.Promise.
@@ -51,11 +52,21 @@ func (h *handler) owners(r *http.Request) (any, error) {
 		m.ID = id // the view can be newer than the table
 		o.Owners = append(o.Owners, m)
 	}
-	if own := h.Placements[name]; own != nil && len(o.Owners) > 0 && o.Owners[0].ID == h.node.ID() {
+	isFirstOwner := len(o.Owners) > 0 && o.Owners[0].ID == h.node.ID()
+	if own := h.Placements[name]; isFirstOwner && h.asksForLeases(own) {
 		fence, valid := own.Promise(o.Shard)
 		o.Holds, o.Fence, o.ValidSeconds = fence != 0, fence, valid.Seconds()
 	}
 	return o, nil
+}
+
+// asksForLeases reports whether a request for owners also asks a placement, which may be nil, for a lease. Without a quorum, that
+// raises a finding. The agent raises its own instead, unless its settings say that the service needs only owners.
+func (h *handler) asksForLeases(own *placement.Shards) bool {
+	if own == nil {
+		return false
+	}
+	return own.HasLeases() || h.Agent == nil
 }
 
 // Owners returns the owners of a key in a placement, and whether the node holds it.

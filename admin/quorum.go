@@ -6,7 +6,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
-	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // These routes ignore the freshness of the view, because they are needed when most members are gone.
@@ -29,21 +28,11 @@ func (h *handler) quorumStatus(ctx context.Context, _ *empty) (any, error) {
 		return nil, err
 	}
 	text, err := group.StatusJSON(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var status map[string]json.RawMessage
-	if err := json.Unmarshal(text, &status); err != nil {
-		return nil, err
-	}
-	stages, err := askLoop(ctx, h, func() ([]placement.MemberStage, error) { return placement.Stages(h.node) })
-	status["stages"] = mustEncode(append([]placement.MemberStage{}, stages...))
-	return status, err
+	return json.RawMessage(text), err
 }
 
 // QuorumStatus describes the node's quorum. Decode the result into a quorum.Status; this package does not link Raft.
-// The further field "stages" has the result of placement.Stages. Each lock also has "seconds_left", and "stranded" if its holder
-// no longer renews it.
+// Each lock also has "seconds_left", and "stranded" if its holder no longer renews it.
 func (c *Client) QuorumStatus(ctx context.Context) (json.RawMessage, error) {
 	var status json.RawMessage
 	err := c.post(ctx, "/v1/quorum/status", empty{}, &status)

@@ -106,13 +106,13 @@ groups:
           description: Run "hearsay doctor" on that node. It names the missing members, and the "hearsay forget" command to use if they are down.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
-      - alert: HearsaySkippedStage
-        expr: hearsay_findings{kind="skipped_stage"} > 0
+      - alert: HearsayNoLeases
+        expr: hearsay_findings{kind=~"gossip_lease|lease_without_quorum"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} holds no shards, because a stage of the switch to the quorum was skipped"
-          description: Run "hearsay doctor". It names the members to restart, and their setting.
+          summary: "{{ $labels.instance }} holds no shards, because it or another member does not use the quorum"
+          description: Run "hearsay doctor". It names the placement, and the setting or upgrade step that is missing.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayNoOwner

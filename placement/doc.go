@@ -57,6 +57,7 @@ package placement
 //	                         reading the owners
 //	lease, session           the lease that the quorum grants
 //	holds, promise           the public methods on top of it
+//	noquorum                 reporting a program that asks for a lease without a quorum
 //	guard                    giving way to members of release 0.6 that use the gossip lease
 //	lifecycle                readiness, Drain and Leave
 //	report, explain, overload

@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,4 +76,3 @@ func TestPlacementWithoutOwnerIsExplained(t *testing.T) {
 		t.Errorf("after Close: %q", h.shards["n0"].Explain())
 	}
 }
-

@@ -56,6 +56,13 @@ const (
 	maxNamedRivals    = 16
 )
 
+// What a member says about live rivals.
+const (
+	stillGossip = "these members of release 0.6 still use the gossip lease"
+	upgradeStep = "start this member with 0.6 again, and finish the switch to the quorum with that release; " +
+		"or stop all members, and start all with this release and a quorum"
+)
+
 func newGuard(s *Shards) *guard {
 	return &guard{s: s, liveRivals: map[string]bool{}, deadRivals: map[string]bool{}, deadExclusive: map[string]bool{}}
 }
@@ -67,8 +74,8 @@ func usesGossipLease(p *hearsayv1.PlacementSettings) bool {
 
 // isRival reports whether the member with an entry, which may be nil, is a rival. One that only reads owners has never
 // published claims. In a sharded service, it may have data all the same.
-func (g *guard) isRival(p *hearsayv1.PlacementSettings) bool {
-	return p != nil && usesGossipLease(p) && (len(p.Claims) > 0 || g.s.isSharded)
+func (s *Shards) isRival(p *hearsayv1.PlacementSettings) bool {
+	return p != nil && usesGossipLease(p) && (len(p.Claims) > 0 || s.isSharded)
 }
 
 // isBarred reports whether this member must hold no shards, because a rival may hold them.
@@ -126,7 +133,7 @@ func (g *guard) note(id string, p *hearsayv1.PlacementSettings, rivals map[strin
 	delete(g.liveRivals, id)
 	delete(g.deadRivals, id)
 	delete(g.deadExclusive, id)
-	if g.isRival(p) {
+	if g.s.isRival(p) {
 		rivals[id] = true
 		g.hasHeardOfRival = true
 		if p.Fence < maxFence {
@@ -179,9 +186,8 @@ func (g *guard) newFinding() *hearsay.Finding {
 		Problem: fmt.Sprintf("holds no shard of placement %q, because ", g.s.config.Name),
 	}
 	if len(g.liveRivals) > 0 {
-		f.Problem += "these members of release 0.6 still use the gossip lease: " + strings.Join(firstNames(g.liveRivals), ", ")
-		f.Remedy = "start this member with 0.6 again, and finish the switch to the quorum with that release; " +
-			"or stop all members, and start all with this release"
+		f.Problem += stillGossip + ": " + strings.Join(firstNames(g.liveRivals), ", ")
+		f.Remedy = upgradeStep
 		return f
 	}
 	dead := firstNames(g.deadRivals)

@@ -21,6 +21,8 @@ type program int
 const (
 	withQuorum program = iota
 	withoutQuorum
+	// asksWithoutQuorum is the program of an oldHolder, built with this release.
+	asksWithoutQuorum
 	// The other programs publish what release 0.6 does.
 	oldReader
 	oldHolder
@@ -88,11 +90,14 @@ func (u *upgrade) start(n *sim.Node, o upgradeOptions) (err error) {
 		if o.isSharded {
 			private.Set(&config, inside.Options{Advert: []byte{1}})
 		}
-	case withoutQuorum:
+	case withoutQuorum, asksWithoutQuorum: // Config.Quorum stays nil
 	default:
 		return u.publishOld(n)
 	}
 	u.shards[n], err = placement.Start(n, config)
+	if err == nil && u.programs[n.Index()] == asksWithoutQuorum {
+		u.shards[n].HoldsShard(0)
+	}
 	return err
 }
 
@@ -216,6 +221,25 @@ func TestSimulatedQuorumGivesWayOnALossyNetwork(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRolloutWithoutQuorumHaltsIfTheProgramWantsLeases(t *testing.T) {
+	o := upgradeOptions{link: sim.Link{Latency: 20 * time.Millisecond, Loss: 0.1}}
+	forEachUpgrade(t, o, []program{oldHolder, oldHolder, oldHolder}, func(t *testing.T, u *upgrade) {
+		first := u.Node("n0")
+		isReady := func() bool { return first.Running() && hearsay.Ready(first) == nil }
+		u.restartWith(asksWithoutQuorum, first)
+		if u.Until(isReady, time.Minute) == nil {
+			t.Fatalf("the member is ready at %v", u.Now())
+		}
+		if err := hearsay.Ready(first); !strings.Contains(err.Error(), "n1, n2; start this member with 0.6 again") {
+			t.Errorf("Ready returns %v", err)
+		}
+		u.restartWith(withoutQuorum, first)
+		if err := u.Until(isReady, repairLimit); err != nil {
+			t.Errorf("a member that only reads owners is not ready: %v", err)
+		}
+	})
 }
 
 func TestSimulatedQuorumIgnoresMembersThatOnlyReadOwners(t *testing.T) {

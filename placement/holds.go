@@ -1,11 +1,5 @@
 package placement
 
-import (
-	"fmt"
-
-	"github.com/hearsay-gossip/hearsay"
-)
-
 // This file has the methods with which an application checks and hands over leases. They validate their arguments, and
 // leave the decisions to the lease (lease.go). "Fence" is short for fencing token.
 
@@ -92,24 +86,5 @@ func (s *Shards) Take(shard int, fence uint64) {
 	defer s.mu.Unlock()
 	if !s.isClosed && fence < maxFence {
 		s.lease.take(shard, fence)
-	}
-}
-
-// noteLeaseIsWanted raises the finding of a placement without a quorum that the program asks for a lease. An observer can have no
-// quorum, and is not expected to hold anything. Only the first call allocates, and takes mu.
-func (s *Shards) noteLeaseIsWanted() {
-	if s.withoutQuorum.Load() != nil || s.node.Observer() {
-		return
-	}
-	f := &hearsay.Finding{
-		Kind: "lease_without_quorum", Nodes: []string{s.self},
-		Problem: fmt.Sprintf("asks for leases of placement %q, which has no quorum, so it never holds a shard", s.config.Name),
-		Remedy:  "set placement.Config.Quorum to the result of quorum.Start, on all members of the placement",
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.withoutQuorum.CompareAndSwap(nil, f) && !s.isClosed {
-		s.warn(f.String(), "finding", f.Kind)
-		s.report()
 	}
 }

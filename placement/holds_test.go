@@ -418,4 +418,3 @@ func follow(n *sim.Node, config placement.Config, changed func(placement.Change)
 	}
 	return shards, err
 }
-

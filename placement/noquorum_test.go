@@ -44,7 +44,9 @@ func (o *owners) run(d time.Duration) {
 	}
 }
 
-func TestPlacementHasOneHolder(t *testing.T) {
+// The node runs a quorum, but the program has not passed it on. A member that changes sides in a long partition is part of two
+// majorities in turn.
+func TestPlacementWithoutQuorumHasNoTwoHolders(t *testing.T) {
 	testenv.Slow(t)
 	o := startOwners(t, 5)
 	check := func() {

@@ -86,7 +86,7 @@ func (q *lease) hasWorkingSuccessor() bool {
 		m, _ := view.Get(owner.ID)
 		p := s.entryOf(m)
 		isOtherOwner := owner.Weight > 0 && owner.ID != s.self
-		usesLeases := usesQuorum(p) || q.guard.isRival(p)
+		usesLeases := usesQuorum(p) || s.isRival(p)
 		return isOtherOwner && usesLeases && p.Session == sessionWorking
 	})
 }

@@ -45,7 +45,7 @@ type Shards struct {
 	own settings
 	// lease decides which shards this member holds. It is nil without Config.Quorum. open sets it once.
 	lease *lease
-	// stop ends the main loop, and removes the placement from the node's readiness, Drain and Leave.
+	// stop ends the main loop, and removes the placement from the node's readiness, Drain and Leave. After Start, mu protects it.
 	stop context.CancelFunc
 
 	// current has the latest table. Lookups load it without a lock, and replace stores it under mu.

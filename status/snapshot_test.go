@@ -71,7 +71,8 @@ func sampleSnapshot(t *testing.T) *snapshot {
 		ended:     errors.New("hearsay: the node is closed"),
 	}
 	for _, kind := range []string{
-		"quorum_conflict", "quorum_degraded", "quorum_disk", "skipped_stage", "check_failing", "check_warning", "check_pending", "still_drained",
+		"quorum_conflict", "quorum_degraded", "quorum_disk", "gossip_lease", "lease_without_quorum",
+		"check_failing", "check_warning", "check_pending", "still_drained",
 		"event_handler", "key_handler", "message_handler", "call_handler", "job_failed", "job_overdue", "shard_below_copies",
 	} {
 		s.findings = append(s.findings, hearsay.Finding{Kind: kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
@@ -34,8 +31,7 @@ and serves the admin API. They also work while the node's view is pending or sta
 // quorumStatus is the answer of /v1/quorum/status.
 type quorumStatus struct {
 	quorum.Status
-	Locks  []heldLock              `json:"locks"`
-	Stages []placement.MemberStage `json:"stages"`
+	Locks []heldLock `json:"locks"`
 }
 
 // heldLock is a lock in that answer.
@@ -56,8 +52,7 @@ func quorumStatusCommand(h host) *cobra.Command {
 		Use:   "status",
 		Short: "Show the quorum's voters, locks and problems",
 		Long: `Shows the state of the quorum, its leader and voters, the holders of locks, and any problems with
-their remedies. Without a leader, it shows what this node knows. For each placement, it lists the
-members by the lease that they use, and says whether a step of a switch is complete.
+their remedies. Without a leader, it shows what this node knows.
 
 LEFT is the time after which a lock passes on unless it is renewed. A lock is stranded if its holder
 no longer renews it; see "hearsay quorum free".
@@ -114,37 +109,7 @@ func (s quorumStatus) print(w io.Writer) error {
 			fmt.Fprintf(table, "\nonly if you have made sure that the holder of %s has stopped, run: hearsay quorum free %d\n", cli.Word(l.Name), l.Token)
 		}
 	}
-	printStages(table, s.Stages)
 	return table.Flush()
-}
-
-// printStages prints the progress of a switch between the gossip lease and the quorum.
-func printStages(table io.Writer, stages []placement.MemberStage) {
-	if len(stages) == 0 {
-		return
-	}
-	placements := map[string]map[placement.Stage][]placement.MemberStage{}
-	for _, m := range stages {
-		if placements[m.Placement] == nil {
-			placements[m.Placement] = map[placement.Stage][]placement.MemberStage{}
-		}
-		placements[m.Placement][m.Stage] = append(placements[m.Placement][m.Stage], m)
-	}
-	fmt.Fprintln(table, "\nPLACEMENT\tSTAGE\tSTEP\tLIVE\tDEAD")
-	for _, name := range slices.Sorted(maps.Keys(placements)) {
-		step := choose(len(placements[name]) == 1, "complete", "incomplete")
-		for _, stage := range slices.Sorted(maps.Keys(placements[name])) {
-			var live, dead []string
-			for _, m := range placements[name][stage] {
-				if m.Dead {
-					dead = append(dead, m.Member)
-				} else {
-					live = append(live, m.Member)
-				}
-			}
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Word(name), cli.Word(string(stage)), step, someWords(live), someWords(dead))
-		}
-	}
 }
 
 // verdict returns nil if the group works and has no problem.

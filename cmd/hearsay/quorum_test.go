@@ -129,31 +129,3 @@ func TestQuorumCommandsServeAGoProgram(t *testing.T) {
 		}
 	})
 }
-
-func TestQuorumStatusFollowsTheSwitchOfAgents(t *testing.T) {
-	inBubble(t, func(t *testing.T, h host) {
-		const jobs = "-placement=name=jobs,shards=4"
-		a := h.startAgent(t, "a", jobs, "-expect=1", "-set=agent.quorum.ephemeral=true", "-set=agent.quorum.shards=both")
-		requireRows := func(rows string) {
-			t.Helper()
-			time.Sleep(5 * time.Second)
-			requireAll(t, unaligned(h.mustRun(t, "quorum", "status", "-admin", a.address)), "candidates 1", rows)
-		}
-		for stage, rows := range map[string]string{
-			"gossip": "jobs both incomplete a - jobs gossip incomplete b -",
-			"both":   "jobs both complete a b -",
-			"quorum": "jobs both incomplete a - jobs quorum incomplete b -",
-		} {
-			b := h.startAgent(t, "b", jobs, "-join", a.bound, "-set=agent.quorum.client=true", "-set=agent.quorum.shards="+stage)
-			requireRows(rows)
-			b.signal(syscall.SIGTERM)
-			b.requireEnd(t, exitDone)
-		}
-		h.startAgent(t, "witness", "-join", a.bound)
-		c := h.startAgent(t, "c", jobs, "-join", a.bound)
-		h.requireFailure(t, exitFailure, "start it with -expect 3", "quorum", "status", "-admin", c.address)
-		requireRows("jobs gossip incomplete c -")
-		c.kill(t)
-		requireRows("jobs gossip incomplete - c")
-	})
-}

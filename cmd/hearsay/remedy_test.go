@@ -16,6 +16,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -103,17 +104,18 @@ var remedies = map[string][]func(*ward){
 		pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays"),
 		pastedBy("cmd/hearsay/quorum_test.go", "TestStoredGroupIsGivenUpAsItsFindingSays"),
 	},
-	"placement/switch_guard.go forget": {func(w *ward) {
+	"placement/guard.go forget": {func(w *ward) {
 		w.startUDP(3)
-		_, err := placement.Start(w.nodes[3], placement.Config{Shards: 1})
+		old, err := gossip.Attach(w.nodes[3], hearsayv1.NewPlacementStateReplica())
 		w.must(err)
+		w.must(old.SetPlacementsEntry("", &hearsayv1.PlacementSettings{Rule: 1, Shards: 1, Copies: 1, Claims: []byte{1}})) // as 0.6 does
 		w.pass(5 * time.Second)
 		shards, err := placement.Start(w.nodes[1], placement.Config{Shards: 1, Quorum: w.startSoleVoter()})
 		w.must(err)
 		_ = w.nodes[3].Close()
 		w.pass(30 * time.Second)
 		_, text := w.doctor(1)
-		_, text, _ = strings.Cut(text, "shares no lease")
+		_, text, _ = strings.Cut(text, "with the gossip lease")
 		w.paste(text, "forget", 1)
 		if w.pass(15 * time.Second); !shards.HoldsShard(0) {
 			w.Error("the shard has no holder")

@@ -11,8 +11,10 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -35,12 +37,16 @@ func startKeyHolders(t *testing.T, h host, args ...string) *keyHolders {
 	}
 	t.Cleanup(func() { _ = node.Close() })
 	k := &keyHolders{node: node}
-	if k.shards, err = placement.Start(node, placement.Config{Name: "jobs", Shards: 16, Copies: 2, Filter: placement.Role("worker")}); err != nil {
+	group, err := quorum.Start(node, quorum.Config{Expect: 1, Ephemeral: true})
+	if err != nil {
 		t.Fatal(err)
 	}
-	k.shards.Holds(nil)
+	config := placement.Config{Name: "jobs", Shards: 16, Copies: 2, Filter: placement.Role("worker"), Quorum: group}
+	if k.shards, err = placement.Start(node, config); err != nil {
+		t.Fatal(err)
+	}
 	k.args = append(args, "-join", node.LocalAddr().String(), "-listen", "127.0.0.1:7000", "-set", "cluster=keys", "-set", "probe_interval=1s",
-		"-set", "services=http=:8080", "-placement", "name=jobs,shards=16,copies=2,weight=300,role=worker")
+		"-set", "agent.quorum.client=true", "-set", "services=http=:8080", "-placement", "name=jobs,shards=16,copies=2,weight=300,role=worker")
 	k.agent = h.startAgent(t, "b", append(k.args, "-set", "roles=worker")...)
 	if k.client, err = admin.NewClient(k.agent.address); err != nil {
 		t.Fatal(err)
@@ -127,4 +133,29 @@ func TestAgentDrainsBeforeItLeaves(t *testing.T) {
 		}
 		k.agent.requireEnd(t, 0)
 	})
+}
+
+func TestAgentWithoutQuorumHoldsNothingAndSaysSo(t *testing.T) {
+	for flags, isReported := range map[string]bool{
+		"-placement=shards=4":                  true,
+		"-placement=shards=4,owners_only=true": false,
+		"-placement=shards=4,owners_only=true -expect=1 -set=agent.quorum.ephemeral=true": false,
+	} {
+		runInBubble(t, flags, func(t *testing.T, h host) {
+			check := append(agentArgs(t, "a", anyPort, strings.Fields(flags)), "-check", "-strict")
+			if isReported {
+				h.requireFailure(t, daemon.ExitConfig, "add owners_only=true", check...)
+			} else {
+				h.mustRun(t, check...)
+			}
+			t.Setenv(adminVariable, h.startAgent(t, "a", strings.Fields(flags)...).address)
+			time.Sleep(10 * time.Second)
+			if out := h.mustRun(t, "shards", "key"); !strings.HasSuffix(out, " of 4: a\n") {
+				t.Errorf("shards prints %q", out)
+			}
+			if _, out, _ := h.invoke(t, "doctor"); strings.Contains(out, "[lease_without_quorum]") != isReported {
+				t.Errorf("doctor prints %q", out)
+			}
+		})
+	}
 }

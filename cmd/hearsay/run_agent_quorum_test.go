@@ -21,10 +21,9 @@ func TestAgentRefusesInvalidQuorumSettings(t *testing.T) {
 		"-expect 3 -set agent.quorum.client=true":        "keep one",
 		"-expect 3 -set observer=true -join 127.0.0.1:1": "an observer cannot take part",
 		"-expect 3 -set agent.quorum.dir=node.yaml":      "is not a directory",
-		"-set agent.quorum.shards=quorum":                "has no effect without a quorum",
+		"-set agent.quorum.shards=quorum":                "finish the switch to the quorum with release 0.6",
 		"-set agent.quorum.ephemeral=true":               "has no effect without a quorum",
 		"-set agent.quorum.dir=votes":                    "has no effect without a quorum",
-		"-set agent.quorum.shards=raft":                  "gossip",
 	} {
 		runInBubble(t, flags, func(t *testing.T, h host) {
 			args := agentArgs(t, "a", anyPort, strings.Fields(strings.ReplaceAll(flags, "node.yaml", configure(t, ""))))
@@ -33,15 +32,23 @@ func TestAgentRefusesInvalidQuorumSettings(t *testing.T) {
 		})
 	}
 	for section, want := range map[string]string{
-		"quorum: {expct: 3}":  `did you mean "expect"`,
-		"qourum: {expect: 3}": `did you mean "quorum"`,
-		"expect: 3":           "did you mean agent.quorum.expect",
-		"quorum: 3":           "agent.quorum: is a number",
+		"quorum: {expct: 3}":     `did you mean "expect"`,
+		"qourum: {expect: 3}":    `did you mean "quorum"`,
+		"expect: 3":              "did you mean agent.quorum.expect",
+		"quorum: {shards: both}": "finish the switch to the quorum with release 0.6",
+		"quorum: 3":              "agent.quorum: is a number",
 	} {
 		runInBubble(t, section, func(t *testing.T, h host) {
 			h.requireFailure(t, daemon.ExitConfig, want, "agent", "-check", "-config", configure(t, "agent: {%s}\n", section))
 		})
 	}
+}
+
+func TestAgentRefusesTheVariableOfARemovedSetting(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		t.Setenv("HEARSAY_AGENT_QUORUM_SHARDS", "gossip")
+		h.requireFailure(t, daemon.ExitConfig, "finish the switch to the quorum with release 0.6", "agent", "-check")
+	})
 }
 
 func TestQuorumSettingsAreCheckedButNotReloaded(t *testing.T) {

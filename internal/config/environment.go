@@ -51,12 +51,18 @@ func (r *reader) readEnvironment(environ []string) {
 }
 
 // reportVariable reports a variable that has the prefix, in any case or with stray characters, and is not a setting.
-// Only a misspelt setting of the node is an error: the others may be for another program.
+// Only a removed setting, or a misspelt one of the node, is an error: the others may be for another program.
 func (r *reader) reportVariable(at Problem, value string) {
 	name := strings.TrimFunc(strings.TrimPrefix(strings.TrimFunc(at.Field, isBlank), "export "), isBlank)
 	rest, ok := strings.CutPrefix(strings.ToUpper(name), variablePrefix)
 	if !ok {
 		return
+	}
+	for key, problem := range removedSettings {
+		if r.settings.isForAgent() && at.Field == (Setting{key: key}).variable() {
+			r.report(at, problem)
+			return
+		}
 	}
 	var ofNode []string
 	for _, s := range r.table {

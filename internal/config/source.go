@@ -157,6 +157,8 @@ func (r *reader) readFlags(pairs []string) {
 			r.report(at, "has no value: write it like cluster=demo")
 		case !r.settings.isForAgent() && strings.HasPrefix(folded(key), agentSection+"."):
 			r.report(at, agentOnly)
+		case removedSettings[key] != "":
+			r.report(at, removedSettings[key])
 		case !known && r.entryForm(key, value) != "":
 			r.report(at, "is not a setting: write "+r.entryForm(key, value)+", and further entries after commas")
 		case !known:

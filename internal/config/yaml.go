@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -146,7 +147,7 @@ func (r *reader) isTopLevel(key string) bool {
 func (r *reader) readValue(at Problem, section string, node *yaml.Node) {
 	s, known := r.find(at.Field)
 	if !known {
-		message := "is not a setting" + r.suggestion(section, at.Field)
+		message := cmp.Or(removedSettings[at.Field], "is not a setting"+r.suggestion(section, at.Field))
 		if strings.HasSuffix(at.Field, "<<") {
 			message = "merges sections, which YAML 1.2 does not do: write the settings here"
 		}

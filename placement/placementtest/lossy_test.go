@@ -30,9 +30,6 @@ func TestLossyMemberNeverCausesTwoHolders(t *testing.T) {
 			h.SetLink(lossy, nil, sim.Link{Latency: h.latency, Loss: loss.out})
 			h.run(2 * time.Minute)
 			h.await(10*time.Minute, func() bool { return reportsLossyLink(lossy) && h.areAllHeld() && !h.holdsAny(lossy) })
-			if lossy.Contact().Majority {
-				h.t.Errorf("%+v: %v is out, and has kept its contact", loss, lossy)
-			}
 			h.Heal()
 			h.await(3*time.Minute, func() bool { return h.areAllHeld() && h.holdsAny(lossy) }) // more than the longest return delay
 		}

@@ -30,7 +30,7 @@ type holder struct {
 	shards *placement.Shards
 }
 
-// Add registers a node's placement. Call it every time a node starts one, including after a restart.
+// Add registers a node's placement, which needs a quorum. Call it every time a node starts one, including after a restart.
 func (o *OneHolder) Add(n *sim.Node, s *placement.Shards) {
 	for i := range o.holders {
 		if o.holders[i].node == n {

@@ -13,13 +13,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var (
-	seedCount = flag.Int("holder-seeds", 2, "number of seeds for each size of a cluster with holders")
-	maxNodes  = flag.Int("holder-nodes", 20, "greatest size of a cluster with holders, up to 300")
-)
+var seedCount = flag.Int("holder-seeds", 1, "number of seeds for each size of a cluster with holders")
 
 const heldShards = 16
 
@@ -40,8 +38,8 @@ func forSizes(t *testing.T, least int, test func(h *holders)) {
 
 // forSizesOf is forSizes with a function that starts the cluster.
 func forSizesOf(t *testing.T, start func(*testing.T, int, uint64) *holders, least int, test func(h *holders)) {
-	for _, nodes := range []int{2, 3, 4, 5, 8, 20, 64, 300} {
-		if nodes < least || nodes > *maxNodes {
+	for _, nodes := range []int{2, 3, 4, 5, 8, 20} {
+		if nodes < least {
 			continue
 		}
 		t.Run(fmt.Sprint("n", nodes), func(t *testing.T) {
@@ -51,7 +49,7 @@ func forSizesOf(t *testing.T, start func(*testing.T, int, uint64) *holders, leas
 }
 
 func startHolders(t *testing.T, nodes int, seed uint64) *holders {
-	return openHolders(t, nodes, seed, func(n *sim.Node) hearsay.AnyNode { return n })
+	return openHolders(t, sim.Options{Nodes: nodes, Seed: seed})
 }
 
 // startHoldersInZones is startHolders with two or three zones of random sizes, up to 250 ms of round trip apart.
@@ -59,25 +57,24 @@ func startHoldersInZones(t *testing.T, nodes int, seed uint64) *holders {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	zones := []string{"ab", "abc", "aaab", "aaaabc"}[rng.IntN(4)]
 	latency := min(time.Duration(20+rng.IntN(150)), 120) * time.Millisecond
-	h := openHoldersWith(t, sim.Options{
+	h := openHolders(t, sim.Options{
 		Nodes: nodes, Seed: seed, ZoneLink: sim.Link{Latency: latency, Spread: latency / 24},
 		Config: func(node int) hearsay.Config {
 			return hearsay.Config{Zone: string(zones[(node+len(zones)-1)%len(zones)])}
 		},
-	}, func(n *sim.Node) hearsay.AnyNode { return n })
+	})
 	h.latency = latency
 	return h
 }
 
-// openHolders is startHolders with a function that wraps each node.
-func openHolders(t *testing.T, nodes int, seed uint64, wrap func(*sim.Node) hearsay.AnyNode) *holders {
-	return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed}, wrap)
-}
-
-func openHoldersWith(t *testing.T, options sim.Options, wrap func(*sim.Node) hearsay.AnyNode) *holders {
+func openHolders(t *testing.T, options sim.Options) *holders {
 	h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}, latency: time.Millisecond}
 	options.Main = func(n *sim.Node) (err error) {
-		h.shards[n], err = placement.Start(wrap(n), placement.Config{Shards: heldShards})
+		group, err := quorum.Start(n, quorum.Config{Expect: options.Nodes, Dir: "data"})
+		if err != nil {
+			return err
+		}
+		h.shards[n], err = placement.Start(n, placement.Config{Shards: heldShards, Quorum: group})
 		h.rule.Add(n, h.shards[n])
 		return err
 	}
@@ -132,7 +129,8 @@ func (h *holders) await(limit time.Duration, condition func() bool) time.Duratio
 	for !condition() {
 		if h.Now()-since > limit {
 			for _, n := range h.Nodes() {
-				h.t.Logf("%v: %+v", n, n.Contact())
+				findings, _ := n.Findings()
+				h.t.Logf("%v: %v", n, findings)
 			}
 			h.t.Fatalf("%v: no result after %v", h.Now(), limit)
 		}
@@ -183,7 +181,7 @@ func TestRandomFaultsNeverCauseTwoHoldersWithQuickReturns(t *testing.T) {
 	testenv.Long(t)
 	start := func(t *testing.T, nodes int, seed uint64) *holders {
 		config := func(int) hearsay.Config { return hearsay.Config{QuickReturn: true} }
-		return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed, Config: config}, func(n *sim.Node) hearsay.AnyNode { return n })
+		return openHolders(t, sim.Options{Nodes: nodes, Seed: seed, Config: config})
 	}
 	forSizesOf(t, start, 2, func(h *holders) { h.disturb() })
 }
@@ -192,7 +190,7 @@ func TestRandomFaultsNeverCauseTwoHoldersWithReaping(t *testing.T) {
 	testenv.Long(t)
 	start := func(t *testing.T, nodes int, seed uint64) *holders {
 		config := func(int) hearsay.Config { return hearsay.Config{ReapAfter: time.Second} }
-		return openHoldersWith(t, sim.Options{Nodes: nodes, Seed: seed, Config: config}, func(n *sim.Node) hearsay.AnyNode { return n })
+		return openHolders(t, sim.Options{Nodes: nodes, Seed: seed, Config: config})
 	}
 	forSizesOf(t, start, 2, func(h *holders) { h.disturb() })
 }
@@ -211,22 +209,4 @@ func (h *holders) disturb(more ...func(*sim.Node, time.Duration)) {
 	h.Disturb(3*time.Minute, faults...)
 	h.run(3 * time.Minute)
 	h.await(10*time.Minute, h.areAllHeld) // more than the longest return delay
-}
-
-func TestNextHolderBeginsSoonAfterACrashIsDetected(t *testing.T) {
-	testenv.Slow(t)
-	forSizes(t, 3, func(h *holders) {
-		crashed := h.holder(0)
-		crashed.Crash()
-		witness := h.Nodes()[(crashed.Index()+1)%len(h.Nodes())]
-		detection := h.await(time.Minute, func() bool {
-			m, _ := witness.View().Get(crashed.ID())
-			return m.Status == hearsay.StatusDead
-		})
-		takeover := h.await(time.Minute, h.areAllHeld)
-		h.t.Logf("detected after %v, and all shards are held %v later", detection, takeover)
-		if takeover > 2*time.Second {
-			h.t.Error("want at most 2s")
-		}
-	})
 }

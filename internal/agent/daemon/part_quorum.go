@@ -77,7 +77,7 @@ func checkQuorum(c *Config) error {
 // checkNoQuorum refuses settings with which an agent would only seem to use the quorum.
 func checkNoQuorum(c *Config) error {
 	q := c.Agent.Quorum
-	claimsQuorum := map[string]bool{"dir": true, "ephemeral": q.Ephemeral, "shards": q.Shards != settings.LeaseGossip}
+	claimsQuorum := map[string]bool{"dir": true, "ephemeral": q.Ephemeral}
 	for _, v := range c.Settings.Values() {
 		if name, ok := strings.CutPrefix(v.Key, "agent.quorum."); ok && v.Source != "default" && claimsQuorum[name] {
 			return fmt.Errorf("%s has no effect without a quorum: add -expect 3, or -set agent.quorum.client=true, or remove it", v.Key)

@@ -18,6 +18,8 @@ type Placements struct {
 type Placement struct {
 	Name, Role             string
 	Shards, Copies, Weight int
+	// OwnersOnly opens the placement without the quorum.
+	OwnersOnly bool
 }
 
 // placementSettings are the agent's settings for placements. The limits are those of package placement.
@@ -30,6 +32,7 @@ func placementSettings(a *Agent) []config.Setting {
 				config.Number("copies", "", 1, 16, 1, &p.Copies, "The number of replicas of each shard."),
 				config.Number("weight", "", 1, 1000, 100, &p.Weight, "This member's share of the shards, relative to the other members' weights."),
 				config.Text("role", 0, 59, &p.Role, "Restricts ownership to members with this role.").WithDefault("none"),
+				config.Boolean("owners_only", &p.OwnersOnly, "Declares that the service asks only for owners. The placement then has no leases, and needs no quorum."),
 			}
 		},
 		Short: placementFields,

@@ -9,25 +9,13 @@ type Quorum struct {
 	Ephemeral bool
 	// Client makes an agent without Expect use the group.
 	Client bool
-	Shards ShardLease
 }
 
 // IsOn reports whether the agent takes part in the quorum.
 func (q Quorum) IsOn() bool { return q.Expect > 0 || q.Client }
 
-// ShardLease is the lease that the holder of a shard needs.
-type ShardLease string
-
-// The stages of the switch to the quorum.
-const (
-	LeaseGossip ShardLease = "gossip"
-	LeaseBoth   ShardLease = "both"
-	LeaseQuorum ShardLease = "quorum"
-)
-
 // quorumSettings are the agent's settings for the quorum. The limit is that of package quorum.
 func quorumSettings(a *Agent) []config.Setting {
-	leases := []string{string(LeaseGossip), string(LeaseBoth), string(LeaseQuorum)}
 	return []config.Setting{
 		config.Number("agent.quorum.expect", "", 0, 100_000, 0, &a.Quorum.Expect,
 			"Above 0, makes the agent a candidate for a vote in the quorum, which decides who holds locks and shards. A new quorum waits "+
@@ -38,8 +26,5 @@ func quorumSettings(a *Agent) []config.Setting {
 			"Declares that a candidate has no directory, or one that is deleted after a clean stop. It gives up its vote when it leaves."),
 		config.Boolean("agent.quorum.client", &a.Quorum.Client,
 			"Makes the agent use the quorum without ever voting. It needs no directory. Excludes `agent.quorum.expect`."),
-		config.Choice("agent.quorum.shards", leases, &a.Quorum.Shards,
-			"The lease with which an agent in a quorum holds shards. Only needed to switch a running cluster, with one rolling "+
-				"restart for each value in turn.").WithValue(string(LeaseQuorum)),
 	}
 }

@@ -17,33 +17,28 @@ import (
 // disksFile has the stores of n1 and n2, before and after some changes.
 const disksFile = "disks.json"
 
-// TestReleasedStores opens the stores of each release at each stage. One is outdated, which only the notes tell, and a third
+// TestReleasedStores opens the stores of each release. One is outdated, which only the notes tell, and a third
 // member is empty.
 func TestReleasedStores(t *testing.T) {
 	for _, r := range releasesWith(t, userFolder, disksFile) {
-		for _, stage := range []placement.Stage{placement.StageGossip, placement.StageBoth, placement.StageQuorum} {
-			t.Run(string(r)+"/"+string(stage), func(t *testing.T) {
-				for outdated := range 2 {
-					var recorded struct{ Before, After [2]recordedStore }
-					readJSON(t, r.path(userFolder, disksFile), &recorded)
-					stores, want := recorded.After, maps.Clone(recorded.After[0].Data)
-					stores[outdated] = recorded.Before[outdated]
-					checkStores(t, stage, want, recordedStore{map[string]string{}, map[string][]byte{}}, stores[0], stores[1])
-				}
-			})
-		}
+		t.Run(string(r), func(t *testing.T) {
+			for outdated := range 2 {
+				var recorded struct{ Before, After [2]recordedStore }
+				readJSON(t, r.path(userFolder, disksFile), &recorded)
+				stores, want := recorded.After, maps.Clone(recorded.After[0].Data)
+				stores[outdated] = recorded.Before[outdated]
+				checkStores(t, want, emptyStore(), stores[0], stores[1])
+			}
+		})
 	}
 }
 
 // checkStores starts a member on each store, and writes one key. Each store must then have that and the wanted data.
-func checkStores(t *testing.T, stage placement.Stage, want map[string]string, stores ...recordedStore) {
+func checkStores(t *testing.T, want map[string]string, stores ...recordedStore) {
 	serve := func(n *sim.Node) error {
 		group, err := quorum.Start(n, quorum.Config{Expect: len(stores)})
 		must(t, err)
-		store, config := stores[n.Index()], placement.Config{Shards: 1, Copies: len(stores)}
-		if stage != placement.StageGossip {
-			config.Quorum, config.KeepGossipLease = group, stage == placement.StageBoth
-		}
+		store, config := stores[n.Index()], placement.Config{Shards: 1, Copies: len(stores), Quorum: group}
 		service, err := sharded.Start(n, sharded.Config{Placement: config, WaitForData: true}, store)
 		n.After(30*time.Second, func() {
 			n.Go(func() { _ = service.Do(t.Context(), "later", func(uint64) { store.Data["later"] = "3" }) }) // only the holder can

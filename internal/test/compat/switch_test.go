@@ -8,32 +8,31 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// switchOfDisks returns a test that opens the stores of a release at a first stage, and goes through further stages in rolling
-// restarts under load. At the end, the release opens the stores again, in the way of downgrade. Each step must keep all keys.
-func switchOfDisks(downgrade func(*cacheCluster, version), first placement.Stage, further ...placement.Stage) clusterTest {
+// switchOfDisks returns a test in which a release writes its stores with the gossip lease, and goes through stages of the switch to the
+// quorum in rolling restarts under load. Then restart takes the cluster to today's code, and back. Each step must keep all keys.
+func switchOfDisks(restart func(*cacheCluster, version), stages ...string) clusterTest {
 	return func(c *cluster, released, today version) {
 		cache := &cacheCluster{cluster: c, program: "disks", hasAppends: true}
 		cache.addWriters()
-		cache.setStage(placement.StageGossip)
+		cache.setStage("gossip")
 		cache.restartAll(released)
 		cache.eachKey(cache.write)
-		cache.setStage(first)
-		cache.restartAll(today)
-		for _, stage := range further {
+		for _, stage := range stages {
 			cache.setStage(stage)
-			cache.restartInTurn(today)
+			cache.restartInTurn(released)
 		}
-		downgrade(cache, released)
+		cache.setStage("quorum")
+		restart(cache, today)
+		restart(cache, released)
 		cache.eachKey(cache.write)
 		c.t.Logf("%d writes of each client, and %d appends of all with the status 504", cache.writers[0].writes, cache.doubts.Load())
 	}
 }
 
-func (c *cacheCluster) setStage(stage placement.Stage) {
-	c.settings = []string{"labels=stage=" + string(stage)}
+func (c *cacheCluster) setStage(stage string) {
+	c.settings = []string{"labels=stage=" + stage}
 }
 
 // restartInTurn replaces one member at a time with a version, under load, and reads all keys.

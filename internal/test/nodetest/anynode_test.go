@@ -277,10 +277,9 @@ func TestReportsReachOtherMembersAndTheMetrics(t *testing.T) {
 		if err != nil {
 			p.Fatal(err)
 		}
-		shards.Holds(nil)
 		time.Sleep(10 * time.Second)
 		encoded, err := json.Marshal(n.Stats().Libraries["queue"].Gauges)
-		if owned := n.Stats().Libraries["placement"].Gauges; string(encoded) != `{"length":3}` || owned["shards_owned"] != 8 || owned["shards_held"] != 8 {
+		if owned := n.Stats().Libraries["placement"].Gauges; string(encoded) != `{"length":3}` || owned["shards_owned"] != 8 || owned["shards_held"] != 0 {
 			p.Errorf("the metrics are %s and %v: %v", encoded, owned, err)
 		}
 		d, err := p.nodes[0].Diagnose(context.Background())

@@ -12,8 +12,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/clusterstatetest"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -50,12 +48,11 @@ func testRestartOfTheSeeds(t *testing.T, runs int) {
 	}
 }
 
-// restartTrial is a cluster with rosters, a counter in cluster state, and a placement.
+// restartTrial is a cluster with rosters, and a counter in cluster state.
 type restartTrial struct {
 	*sim.Cluster
 	seeds, others []*sim.Node
 	processes     map[*sim.Node]*restartProcess
-	holders       placementtest.OneHolder
 }
 
 type restartProcess struct {
@@ -87,11 +84,6 @@ func (r *restartTrial) startProcess(n *sim.Node, stored clusterstate.Config) (er
 		return err
 	}
 	p.counter = clusterstate.NewCounter(clusterstate.Bind(p.store, "test.State"), clusterstate.Field[int64]{Name: "count", Number: 1})
-	shards, err := placement.Start(n, placement.Config{Shards: 8})
-	if err != nil {
-		return err
-	}
-	r.holders.Add(n, shards)
 	return followRosters(n, func(roster *hearsay.RosterView[hearsay.Metadata]) { p.roster = roster })
 }
 
@@ -108,7 +100,6 @@ func followRosters(n hearsay.AnyNode, handle func(*hearsay.RosterView[hearsay.Me
 }
 
 func (r *restartTrial) run(t *testing.T, random *rand.Rand) {
-	r.Always("one holder", r.holders.Check)
 	succeed(t, r.Run(10*time.Second))
 	succeed(t, r.processes[r.others[0]].counter.Add(1))
 	succeed(t, r.Run(2*time.Second))
@@ -181,7 +172,6 @@ func TestSimulatedMemberEndsItsDelayWhenItIsNeeded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 				r := newRestartTrial(t, sim.Options{Nodes: 3, SeedNodes: 2, Seed: seed}, false)
-				r.Always("one holder", r.holders.Check)
 				flapping := r.others[0]
 				isOut := func() bool {
 					self, _ := flapping.View().Get(flapping.ID())

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os/signal"
+	"reflect"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -42,8 +43,11 @@ func main() {
 	shards := placement.Config{Shards: 16, Copies: 3}
 	group, err := quorum.Start(node, quorum.Config{Expect: 3, Dir: cfg.StateFile + ".quorum"})
 	must(err)
-	if stage := placement.Stage(cfg.Labels["stage"]); stage != placement.StageGossip {
-		shards.Quorum, shards.KeepGossipLease = group, stage == placement.StageBoth
+	if cfg.Labels["stage"] != "gossip" {
+		shards.Quorum = group
+	}
+	if cfg.Labels["stage"] == "both" {
+		reflect.ValueOf(&shards).Elem().FieldByName("KeepGossipLease").SetBool(true) // only the previous release has the field
 	}
 	store := files{newFolder(cfg.StateFile + ".data"), newFolder(cfg.StateFile + ".notes")}
 	service, err := sharded.Start(node, sharded.Config{Placement: shards, WaitForData: true, Service: "http", Timeout: hung}, store)

@@ -1,23 +1,20 @@
-package keys_test
+package placement_test
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seedCount = flag.Int("key-seeds", 1, "number of seeds for each test")
-
 const (
-	shardCount = 8
+	promisedShards = 8
 	// settleTime is twice the longest time after a split until each shard has a holder.
 	settleTime = 30 * time.Second
 )
@@ -33,15 +30,18 @@ type belief struct {
 type services struct {
 	*sim.Cluster
 	t          *testing.T
-	placements map[*sim.Node]map[string]*placement.Shards
-	beliefs    [shardCount]belief
+	placements map[*sim.Node]*placement.Shards
+	beliefs    [promisedShards]belief
 }
 
 func startServices(t *testing.T, nodes int, seed uint64) *services {
-	s := &services{t: t, placements: map[*sim.Node]map[string]*placement.Shards{}}
+	s := &services{t: t, placements: map[*sim.Node]*placement.Shards{}}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{Nodes: nodes, Seed: seed, Main: func(n *sim.Node) (err error) {
-		s.placements[n], err = keys.Open(n, []placement.Config{{Shards: shardCount}})
+		group, err := quorum.Start(n, quorum.Config{Expect: nodes, Dir: "data"})
+		if err == nil {
+			s.placements[n], err = placement.Start(n, placement.Config{Shards: promisedShards, Quorum: group})
+		}
 		return err
 	}})
 	if err != nil {
@@ -61,9 +61,9 @@ func (s *services) ask() error {
 			continue
 		}
 		for shard, last := range s.beliefs {
-			fence, valid := s.placements[n][""].Fence(shard), time.Duration(0)
+			fence, valid := s.placements[n].Fence(shard), time.Duration(0)
 			if n.Index() > 0 {
-				fence, valid = s.placements[n][""].Promise(shard)
+				fence, valid = s.placements[n].Promise(shard)
 			}
 			switch {
 			case fence == 0:
@@ -80,7 +80,7 @@ func (s *services) ask() error {
 	return nil
 }
 
-// settle runs until a running process has answered for each shard, and then until all have a full vote.
+// settle runs until a running process has answered for each shard, and then until the voters are chosen.
 func (s *services) settle() {
 	s.t.Helper()
 	s.run(time.Second)
@@ -125,7 +125,7 @@ func setHealth(n *sim.Node, health hearsay.Health) {
 }
 
 // In each case, the shards of an agent move as fast as they can.
-func TestAnswersOutlastWhatTheAgentDoes(t *testing.T) {
+func TestSimulatedQuorumPromisesOutlastWhatAnAgentDoes(t *testing.T) {
 	for name, event := range map[string]func(*services, *sim.Node){
 		"failed check": func(_ *services, n *sim.Node) { setHealth(n, hearsay.HealthUnhealthy) },
 		"check that fails twice": func(s *services, n *sim.Node) {
@@ -148,7 +148,7 @@ func TestAnswersOutlastWhatTheAgentDoes(t *testing.T) {
 		"cut":   func(_ *services, n *sim.Node) { n.CutOff(time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			sim.Seeds(t, *seedCount, func(t *testing.T, seed uint64) {
+			sim.Seeds(t, *quorumSeeds, func(t *testing.T, seed uint64) {
 				s := startServices(t, 3, seed)
 				n := s.Node("n2")
 				isBelieved := func() bool {
@@ -166,10 +166,10 @@ func TestAnswersOutlastWhatTheAgentDoes(t *testing.T) {
 	}
 }
 
-func TestNoTwoServicesHoldAKeyUnderRandomFaults(t *testing.T) {
+func TestSimulatedQuorumPromisesOutlastRandomFaults(t *testing.T) {
 	testenv.Long(t)
 	for _, nodes := range []int{2, 5} {
-		sim.Seeds(t, *seedCount, func(t *testing.T, seed uint64) {
+		sim.Seeds(t, *quorumSeeds, func(t *testing.T, seed uint64) {
 			s := startServices(t, nodes, seed)
 			// A process that starts behind a cut is a cluster of its own, so the faults come in two phases.
 			soon := func(d time.Duration) time.Duration { return d / 100 }
