@@ -294,14 +294,16 @@ func TestSimulatedQuorumGivesWayBehindAPartition(t *testing.T) {
 	})
 }
 
-func TestSimulatedQuorumWaitsUntilADeadRivalIsForgotten(t *testing.T) {
+func TestSimulatedQuorumWaitsForADeadRival(t *testing.T) {
 	forEachUpgrade(t, upgradeOptions{}, []program{oldHolder, oldHolder, withoutQuorum}, func(t *testing.T, u *upgrade) {
 		first := u.Node("n0")
 		u.restartWith(withQuorum, first)
 		u.run(repairLimit)
-		u.Node("n1").CutOff(time.Hour)
+		u.Split(u.Nodes()[1:2])
 		u.wantHalted(3*time.Minute, "hearsay forget n1", first) // by then it has been reaped
-		if err := first.Forget("n1"); err != nil {
+		u.Heal()
+		u.restartWith(withoutQuorum, u.Node("n1"))
+		if err := u.Until(func() bool { return findingOf(first, "gossip_lease") == "" }, settleLimit); err != nil {
 			t.Fatal(err)
 		}
 		if u.run(2 * time.Second); u.held(first) > 0 {

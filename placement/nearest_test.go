@@ -104,7 +104,7 @@ func TestReadsAvoidASuspect(t *testing.T) {
 	r := startRegions(t, placement.Config{Shards: 64, Copies: 3}, 0, "a", "b", "c", "a", "b", "c")
 	r.run(10 * time.Second)
 	r.Node("n3").Pause(time.Minute)
-	if err := r.Until(func() bool { m, _ := r.Node("n0").View().Get("n3"); return m.Status == hearsay.StatusSuspect }, splitTime); err != nil {
+	if err := r.Until(func() bool { m, _ := r.Node("n0").View().Get("n3"); return m.Status == hearsay.StatusSuspect }, repairLimit); err != nil {
 		t.Fatal(err)
 	}
 	if reads := r.reads("n0"); reads["n3"] > 0 || reads["n0"] == 0 || reads["n0"] == 1000 {

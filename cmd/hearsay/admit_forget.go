@@ -22,8 +22,7 @@ member that is in fact still running will rejoin.
 
 It also stops this node from waiting for those members if they are in its saved membership.
 
-The quorum is not affected: to take a member's vote, use "hearsay quorum remove". In a placement
-without a quorum, forgetting members that still run behind a partition lets both sides hold shards.`,
+The quorum is not affected: to take a member's vote, use "hearsay quorum remove".`,
 		Example: "  hearsay forget n4",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		var removed []string

@@ -71,8 +71,9 @@ func testAgentFiles(r release) clusterTest {
 			}
 		}
 		if r == previous {
-			for name, problem := range broken(readNames(c.t, r.path(agentFolder, answersFile)), a.answers()) {
-				c.t.Error(name, problem)
+			changed := readNames(c.t, "testdata/changed.names")
+			for _, problem := range unexplained(broken(readNames(c.t, r.path(agentFolder, answersFile)), a.answers()), changed, UpgradeSteps(c.t)) {
+				c.t.Error(problem)
 			}
 		}
 		a.leave()
