@@ -29,6 +29,9 @@ type guard struct {
 	// hasHeardOfRival is true once this process has seen a rival, or a member that knows of a dead one.
 	hasHeardOfRival bool
 	phase           guardPhase
+	// awaitsView is true from the start until the node knows its cluster, at most for learningIntervals. A restarted voter can get
+	// its lease before it has heard of any rival.
+	awaitsView bool
 	// openWaits counts the running timers that began when the last rival went away. The guard stays closed during them,
 	// because a replaced or forgotten process keeps its lease for a moment.
 	openWaits int
@@ -64,7 +67,12 @@ const (
 )
 
 func newGuard(s *Shards) *guard {
-	return &guard{s: s, liveRivals: map[string]bool{}, deadRivals: map[string]bool{}, deadExclusive: map[string]bool{}}
+	return &guard{s: s, liveRivals: map[string]bool{}, deadRivals: map[string]bool{}, deadExclusive: map[string]bool{}, awaitsView: true}
+}
+
+// limitWaitForView ends awaitsView after its time. A view stays pending while most members are down, although the voters may run.
+func (g *guard) limitWaitForView() {
+	g.s.lease.reviewAfter(learningIntervals*g.s.runtime.ProbeInterval(), func() { g.awaitsView = false })
 }
 
 // usesGossipLease reports whether an entry is that of release 0.6 at its stage "gossip" or "both".
@@ -79,7 +87,9 @@ func (s *Shards) isRival(p *hearsayv1.PlacementSettings) bool {
 }
 
 // isBarred reports whether this member must hold no shards, because a rival may hold them.
-func (g *guard) isBarred() bool { return len(g.liveRivals)+len(g.deadRivals)+g.openWaits > 0 }
+func (g *guard) isBarred() bool {
+	return g.awaitsView || len(g.liveRivals)+len(g.deadRivals)+g.openWaits > 0
+}
 
 // missed returns what this member publishes about dead members: whether some are rivals, and whether some are exclusive. An
 // exclusive member omits the second, which a rival presumes anyway. So an ordinary death changes no entry.
@@ -90,6 +100,9 @@ func (g *guard) missed() (rivals, exclusive bool) {
 // follow reads the members that have changed.
 func (g *guard) follow(found inputChanges) {
 	s := g.s
+	if found.view.Freshness != hearsay.FreshnessPending {
+		g.awaitsView = false
+	}
 	if g.phase == guardAlone && found.view.Len() > 1 {
 		g.beginLearning()
 	}

@@ -2,6 +2,7 @@ package placement_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -197,12 +198,14 @@ func TestSimulatedQuorumGivesWayToTheGossipLease(t *testing.T) {
 				for _, n := range u.Nodes()[1:] {
 					u.restartWith(withQuorum, n)
 				}
-				least := uint64(oldFence + 1)
-				if c.old == oldReader {
-					least = 1
+				if !c.isSharded { // a service keeps the shards of others until it releases them
+					u.wantServing(oldFence+1, first)
+					u.wantServing(1, u.Nodes()...)
 				}
-				u.wantServing(least, first)
-				u.wantServing(1, u.Nodes()...)
+				u.run(repairLimit)
+				if held := u.held(first) + u.held(u.Node("n1")) + u.held(u.Node("n2")); held == 0 || hearsay.Ready(first) != nil {
+					t.Errorf("the members hold %d shards, and Ready returns %v", held, hearsay.Ready(first))
+				}
 			})
 		})
 	}
@@ -221,6 +224,21 @@ func TestSimulatedQuorumGivesWayOnALossyNetwork(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSimulatedQuorumHoldsWhileTheViewStaysPending(t *testing.T) {
+	forEachUpgrade(t, upgradeOptions{}, slices.Repeat([]program{withQuorum}, 5), func(t *testing.T, u *upgrade) {
+		for _, n := range u.Nodes() {
+			n.Crash()
+		}
+		voter, client := u.Node("n0"), u.Node("n1")
+		voter.Start()
+		client.Start()
+		u.run(time.Minute)
+		if held := u.held(voter) + u.held(client); voter.View().Freshness != hearsay.FreshnessPending || held != upgradeShards {
+			t.Errorf("the view is %v, and the members hold %d shards", voter.View().Freshness, held)
+		}
+	})
 }
 
 func TestRolloutWithoutQuorumHaltsIfTheProgramWantsLeases(t *testing.T) {

@@ -203,7 +203,7 @@ func TestReleaseToMemberThatCrashes(t *testing.T) {
 
 func TestReleasedShardThatNobodyTakesIsHeldAgain(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4, Copies: 2}, nil)
-	h.await(10*time.Second, "start", h.areAllHeld)
+	h.run(10 * time.Second)
 	holder := h.shards[h.last[0].id]
 	if holder.Release(0, holder.Table().OwnersOf(0)[1]) == 0 || h.areAllHeld() {
 		t.Fatal("the shard was not released")
@@ -227,7 +227,8 @@ func TestMemberHoldsAgainAfterAPauseWithoutDeath(t *testing.T) {
 
 func TestTakeIgnoresInvalidTokens(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4}, nil)
-	h.await(10*time.Second, "start", h.areAllHeld)
+	h.run(10 * time.Second) // the first member with a session holds all shards for a moment
+	h.await(0, "start", h.areAllHeld)
 	before := slices.Clone(h.last)
 	for shard, holder := range h.last {
 		for id, s := range h.inOrder() {

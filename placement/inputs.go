@@ -23,7 +23,9 @@ type inputs struct {
 	hasSession bool
 	// hasJoined is true if this member, as last read, has finished joining the cluster.
 	hasJoined bool
-	copies    int
+	// isViewKnown is true once the view is no longer pending.
+	isViewKnown bool
+	copies      int
 }
 
 // inputChanges is the result of one call of readChanges.
@@ -33,6 +35,8 @@ type inputChanges struct {
 	// entries has the result of entryOf for each ID in changed, at the same index.
 	entries []*hearsayv1.PlacementSettings
 	view    *hearsay.View
+	// isViewNew is true if the view has just ceased to be pending.
+	isViewNew bool
 	// isRelevant is true if package sharded must hear of the change: a changed member is this node, is dead, or has or
 	// had the placement open.
 	isRelevant bool
@@ -52,6 +56,9 @@ func (s *Shards) readChanges() (found inputChanges) {
 	}
 	found.changed = in.cursor.advance(s, view, sources...)
 	found.view = view
+	if !in.isViewKnown && view.Freshness != hearsay.FreshnessPending {
+		in.isViewKnown, found.isViewNew = true, true
+	}
 	found.entries = make([]*hearsayv1.PlacementSettings, len(found.changed))
 	for i, id := range found.changed {
 		m, _ := view.Get(id)

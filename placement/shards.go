@@ -124,6 +124,7 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 	}
 	s.update(always)
 	if s.lease != nil {
+		s.lease.guard.limitWaitForView()
 		node.Go(s.lease.watch)
 	}
 	node.Go(func() {
@@ -222,7 +223,7 @@ func (s *Shards) update(mode updateMode) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
 	found := s.readChanges()
-	if len(found.changed) == 0 && mode == ifChanged {
+	if len(found.changed) == 0 && !found.isViewNew && mode == ifChanged {
 		return // the node has changed only in ways that do not concern placements
 	}
 	s.mu.Lock()
