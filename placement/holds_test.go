@@ -228,7 +228,7 @@ func TestMemberHoldsAgainAfterAPauseWithoutDeath(t *testing.T) {
 func TestTakeIgnoresInvalidTokens(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4}, nil)
 	h.run(10 * time.Second) // the first member with a session holds all shards for a moment
-	h.await(0, "start", h.areAllHeld)
+	h.await(time.Second, "start", h.areAllHeld)
 	before := slices.Clone(h.last)
 	for shard, holder := range h.last {
 		for id, s := range h.inOrder() {
