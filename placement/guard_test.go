@@ -44,6 +44,8 @@ type upgrade struct {
 	programs []program
 	replicas map[*sim.Node]*hearsayv1.PlacementStateReplica
 	shards   map[*sim.Node]*placement.Shards
+	// mismatches has those of all nodes.
+	mismatches []string
 }
 
 type upgradeOptions struct {
@@ -78,7 +80,7 @@ func (u *upgrade) start(n *sim.Node, o upgradeOptions) (err error) {
 	if u.replicas[n], err = hearsay.Attach(n, hearsayv1.NewPlacementStateReplica()); err != nil {
 		return err
 	}
-	config := placement.Config{Shards: upgradeShards}
+	config := placement.Config{Shards: upgradeShards, OnMismatch: func(m placement.Mismatch) { u.mismatches = append(u.mismatches, m.String()) }}
 	switch u.programs[n.Index()] {
 	case withQuorum:
 		expect := 0
@@ -266,11 +268,23 @@ func TestSimulatedQuorumIgnoresMembersThatOnlyReadOwners(t *testing.T) {
 		if p := u.entry(u.Node("n2")); p.Stage != hearsayv1.PlacementStageNone || p.Exclusive || u.held(u.Node("n2")) > 0 {
 			t.Errorf("the member without a quorum publishes %v", p)
 		}
+		if want := `placement "": n2 has Quorum unset, and this node has set`; !slices.Contains(u.mismatches, want) {
+			t.Errorf("the mismatches are %q", u.mismatches)
+		}
 		u.wantServing(1, u.Node("n0"))
 		u.Node("n1").Crash()
 		u.Node("n2").Crash()
 		u.run(time.Minute)
 		u.wantServing(1, u.Node("n0"))
+	})
+}
+
+func TestSimulatedQuorumIsAddedInARollingRestart(t *testing.T) {
+	forEachUpgrade(t, upgradeOptions{}, []program{withoutQuorum, withoutQuorum, withoutQuorum}, func(_ *testing.T, u *upgrade) {
+		for i, n := range u.Nodes() {
+			u.restartWith(withQuorum, n)
+			u.wantServing(1, u.Nodes()[:i+1]...)
+		}
 	})
 }
 

@@ -76,7 +76,7 @@ func (s *Shards) readChanges() (found inputChanges) {
 		}
 		in.opened[id] = other
 		if !wasOpen || !other.isConfiguredAs(before) {
-			found.mismatches = append(found.mismatches, s.mismatches(id, other)...)
+			found.mismatches = append(found.mismatches, s.mismatches(m, other)...)
 		}
 		if id == s.self {
 			in.hasSession = !other.lacksSession

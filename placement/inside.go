@@ -100,7 +100,6 @@ func (a shardedAPI) Member(view *hearsay.View, id string) (inside.Member, bool) 
 		Shards:          int(p.Shards),
 		Copies:          int(p.Copies),
 		Ready:           p.Ready,
-		Claims:          p.Claims,
 		EncodedAdvert:   p.Annex,
 		UsesGossipLease: usesGossipLease(p),
 	}, true

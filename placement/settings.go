@@ -21,6 +21,8 @@ type settings struct {
 	copies uint32
 	weight uint32
 	filter string
+	// hasQuorum is true if the member has Config.Quorum.
+	hasQuorum bool
 	// lacksSession is true if the member does not offer to own shards, usually because it has no session with its quorum.
 	lacksSession bool
 }
@@ -63,7 +65,7 @@ func (s *Shards) parseEntry(p *hearsayv1.PlacementSettings) (found settings, rea
 	if len(p.Ready) == readySize(s.config.Shards) {
 		ready = ReadySet(p.Ready)
 	}
-	return settings{p.Rule, p.Shards, p.Copies, p.Weight, p.Filter, p.Session == sessionNone}, ready, true
+	return settings{p.Rule, p.Shards, p.Copies, p.Weight, p.Filter, usesQuorum(p), p.Session == sessionNone}, ready, true
 }
 
 // usesQuorum reports whether the member with an entry, which may be nil, has Config.Quorum.
@@ -126,6 +128,11 @@ func (s *Shards) reportMismatch(m Mismatch) {
 		s.config.OnMismatch(m)
 		return
 	}
+	if m.Field == "Quorum" {
+		s.warn("a member has opened the placement without a quorum, so it cannot hold its shards; give it the quorum",
+			"placement", m.Placement, "member", m.Member)
+		return
+	}
 	s.warn("placement settings differ, so the members have different owners; open the placement with equal settings on all members",
 		"placement", m.Placement, "member", m.Member, "field", m.Field, "here", m.Here, "there", m.There,
 		"finding", diagnosis.SettingsDiffer)
@@ -137,16 +144,19 @@ func (s *Shards) warn(message string, args ...any) {
 }
 
 // mismatches returns the differences to the settings of another member.
-func (s *Shards) mismatches(member string, other settings) []Mismatch {
+func (s *Shards) mismatches(m hearsay.Member, other settings) []Mismatch {
 	var found []Mismatch
 	compare := func(field string, here, there any) {
 		if here != there {
-			found = append(found, Mismatch{s.config.Name, member, field, fmt.Sprint(here), fmt.Sprint(there)})
+			found = append(found, Mismatch{s.config.Name, m.ID, field, fmt.Sprint(here), fmt.Sprint(there)})
 		}
 	}
 	compare("rule", s.own.rule, other.rule)
 	compare("Shards", s.own.shards, other.shards)
 	compare("Copies", s.own.copies, other.copies)
 	compare("Filter", strconv.Quote(s.own.filter), strconv.Quote(other.filter))
+	if s.lease != nil && !other.hasQuorum && s.isAccepted(m) { // its shards have no leaseholder
+		compare("Quorum", "set", "unset")
+	}
 	return found
 }

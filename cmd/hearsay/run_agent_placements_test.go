@@ -145,8 +145,8 @@ func TestAgentWithoutQuorumHoldsNothingAndSaysSo(t *testing.T) {
 			check := append(agentArgs(t, "a", anyPort, strings.Fields(flags)), "-check", "-strict")
 			if isReported {
 				h.requireFailure(t, daemon.ExitConfig, "add owners_only=true", check...)
-			} else {
-				h.mustRun(t, check...)
+			} else if code, _, log := h.invoke(t, check...); code != exitDone {
+				t.Errorf("the check fails: %s", log)
 			}
 			t.Setenv(adminVariable, h.startAgent(t, "a", strings.Fields(flags)...).address)
 			time.Sleep(10 * time.Second)

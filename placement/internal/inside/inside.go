@@ -36,11 +36,11 @@ type Shards interface {
 	// Lease returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
 	// holds the shard while isValid is true.
 	Lease(shard int) (fence uint64, isValid bool)
-	// Locks returns the locks of the shards, or nil without a quorum.
+	// Locks returns the locks of the shards.
 	Locks() locks.Set
 	// Update computes the owners again now, if an input has changed. The placement does that by itself, a moment later.
 	Update()
-	// Withdraw makes a member with a quorum own no shards, or undoes that.
+	// Withdraw makes this member own no shards, or undoes that.
 	Withdraw(isWithdrawn bool)
 	// InContact reports whether this member has the lease with which it can hold shards.
 	InContact() bool
@@ -53,7 +53,7 @@ type Shards interface {
 	RunsOn(hearsay.Member) bool
 	// MayOwn reports whether a live member has opened the placement, and passes its filter.
 	MayOwn(hearsay.Member) bool
-	// Copies returns the replication factor of the table. With a quorum, it is the greatest Config.Copies of all members.
+	// Copies returns the replication factor of the table, which is the greatest Config.Copies of all members.
 	Copies() int
 	// Explain says why no shard can be held here, or returns "".
 	Explain() string
@@ -95,11 +95,8 @@ type Member struct {
 	Copies int
 	// Ready has the shards whose data the member has, in the form of placement.ReadySet.
 	Ready []byte
-	// Claims has the shards that the member holds or is about to take, in the same form. It is empty if the member uses
-	// only the quorum.
-	Claims []byte
 	// UsesGossipLease is true for a member of release 0.6 that needs the gossip lease to hold a shard, alone or beside the
-	// quorum. It may claim nothing at the moment.
+	// quorum.
 	UsesGossipLease bool
 	// EncodedAdvert is what package sharded has published. It is empty if the member has opened only the placement.
 	EncodedAdvert []byte
