@@ -54,7 +54,7 @@ func startMap[T any](a *App, declared sharded.Declaration[T], updates []sharded.
 		return nil, err
 	}
 	own.AddStore(store)
-	config := sharded.Config{Placement: placement.Config{Copies: own.Copies(), Quorum: a.Quorum}}
+	config := sharded.Config{Placement: placement.Config{Quorum: a.Quorum}}
 	return declared.Start(a.AnyNode, config, store, updates...)
 }
 

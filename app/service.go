@@ -43,7 +43,7 @@ func (p *servicePart) Prepare(c *daemon.Config) error {
 func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 	p.running = r
 	stopping.SetOwnTimeout(r.Node, r.Admin.LeaveTimeout)
-	p.member = member.New(r.Node, r.Admin.ClusterState, p.config.Agent.Quorum.Expect)
+	p.member = member.New(r.Node, r.Admin.ClusterState)
 	handler, err := p.start(&App{AnyNode: r.Node, State: r.Admin.ClusterState, Quorum: r.Quorum})
 	if err == nil && handler != nil {
 		err = p.openServer(ctx, p.member.HoldRequests(handler))

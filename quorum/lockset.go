@@ -72,6 +72,8 @@ func (s service) IsWorking() (isWorking bool) {
 // never votes, and so has no log to lose.
 func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPersistent() }
 
+func (s service) IsClusterOfOne() bool { return s.g.isClusterOfOne() }
+
 // remaining returns the rest of the lease. It needs no mutex.
 func (g *Group) remaining() time.Duration { return g.lease.Load().remaining(g.readClocks()) }
 

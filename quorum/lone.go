@@ -20,7 +20,7 @@ const hurriedTicksPerInterval = 100
 // tryLoneStart finds out in the background whether the member is lone. Without a lasting file, every start would look like
 // the first.
 func (g *Group) tryLoneStart() {
-	if g.config.Expect != 1 || !g.runtime.IsSeedless || !g.isPersistent() {
+	if !g.isClusterOfOne() || !g.isPersistent() {
 		return
 	}
 	g.mu.Lock()
@@ -32,6 +32,9 @@ func (g *Group) tryLoneStart() {
 		}
 	})
 }
+
+// isClusterOfOne reports whether the member's settings name no other member.
+func (g *Group) isClusterOfOne() bool { return g.config.Expect == 1 && g.runtime.IsSeedless }
 
 // isHurried reports whether the member ticks at the rate of hurriedTicksPerInterval.
 func (g *Group) isHurried() bool { return !g.isDue(g.hurriesUntil) && !g.session.wasLeased }

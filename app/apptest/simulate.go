@@ -108,7 +108,7 @@ func (c *Cluster) startMember(n *sim.Node, expect int, start startFunc) (err err
 			return err
 		}
 	}
-	own := member.New(n, a.State, expect)
+	own := member.New(n, a.State)
 	handler, err := start(a)
 	if err != nil {
 		return err

@@ -88,7 +88,7 @@ var remedies = map[string][]func(*ward){
 			w.cures(w.want("quarantine[n1]", "", 1), "release")
 		}
 	}},
-	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_tenure_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
+	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_tenure_test.go", "TestWaitForMissingDataEndsWithTheDataOrTheCommand")},
 	"internal/agent/part_reload.go reload":          {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/run_agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},

@@ -12,7 +12,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	pb "github.com/hearsay-gossip/hearsay/docs/snippets/internal/gen"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -24,16 +23,14 @@ import (
 type Session = pb.Session
 
 func startSessions(node hearsay.AnyNode) (*sharded.Map[Session], io.Closer, error) {
-	group, err := quorum.Start(node, quorum.Config{Expect: 3})
-	if err != nil {
+	if _, err := quorum.Start(node, quorum.Config{Expect: 3}); err != nil {
 		return nil, nil, err
 	}
 	store, err := diskstore.OpenIn(node, pb.SessionMap.Name())
 	if err != nil {
 		return nil, nil, err
 	}
-	config := sharded.Config{Placement: placement.Config{Quorum: group}}
-	sessions, err := pb.SessionMap.Start(node, config, store)
+	sessions, err := pb.SessionMap.Start(node, sharded.Config{}, store)
 	if err != nil {
 		return nil, nil, errors.Join(err, store.Close())
 	}

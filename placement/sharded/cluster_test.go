@@ -154,7 +154,6 @@ func (c *cluster) start(n *sim.Node) error {
 		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Quorum: c.groups[n.ID()]}, Service: "http", Client: n.Client(),
 		Logger: slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
 	}
-	setWaiting(&config, false)
 	if c.configure != nil {
 		c.configure(&config)
 	}
@@ -194,8 +193,7 @@ func (c *cluster) start(n *sim.Node) error {
 	return nil
 }
 
-// setWaiting says whether a shard in memory waits for its missing data, or begins without it.
-func setWaiting(config *Config, waits bool) { config.WaitForData = waits }
+func asCache(config *Config) { config.Cache = true }
 
 // roundTripper is a function as an http.RoundTripper.
 type roundTripper func(*http.Request) (*http.Response, error)

@@ -35,14 +35,14 @@ type Store interface {
 
 // Config configures a Service. Only Placement.Shards is required.
 type Config struct {
-	// Placement is passed to placement.Start. A nil Quorum means the one that runs on the node. With Copies above 1, a single
-	// crash loses no data. Leave Handover at 0, so that a new owner waits for its data without a limit.
+	// Placement is passed to placement.Start. A nil Quorum means the one that runs on the node. Copies 0 means 3, or 1 in a
+	// cluster of one: on a node without seeds whose quorum.Config.Expect is 1. Leave Handover at 0, so that a new owner waits
+	// for its data without a limit.
 	Placement placement.Config
-	// WaitForData makes a shard unavailable while all its replicas are missing. Requests fail until a replica returns or
-	// an operator runs the command given in the finding. By default, the leaseholder serves whatever data is left. A
-	// DurableStore with Placement.Quorum always waits. With a quorum, memory that a clean stop of all members has discarded
-	// is not awaited.
-	WaitForData bool
+	// Cache declares that the data may be lost. A shard whose replicas are all down or cut off then goes on without their
+	// data. Otherwise its requests fail until a replica returns or an operator accepts the loss; only memory that a clean
+	// stop of all members has discarded is not awaited. A cache cannot have a DurableStore.
+	Cache bool
 	// OnMissingData, if set, is called when this member starts serving shards that may lack confirmed writes. The log, a
 	// finding and a metric also report this.
 	OnMissingData func(shards []int)
@@ -95,15 +95,26 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}
 	if _, isDurable := store.(DurableStore); isDurable {
-		c.WaitForData = true
+		if c.Cache {
+			problems = append(problems, errors.New("Config.Cache is set, but the Store is durable: leave Cache unset, or keep the data in memory"))
+		}
 		if locks.Of(c.Placement.Quorum).IsEphemeral() {
 			problems = append(problems, errors.New("the Store is durable, but the quorum, which knows the in-sync replicas, is not: "+
 				"set data_dir, and leave quorum.Config.Ephemeral unset"))
 		}
 	}
-	c.Placement.Copies = cmp.Or(c.Placement.Copies, 1)
+	c.Placement.Copies = cmp.Or(c.Placement.Copies, defaultCopies(locks.Of(c.Placement.Quorum)))
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("sharded: %w", err)
 	}
 	return c, nil
+}
+
+// defaultCopies is Placement.Copies for all services and maps. Two members suffice for three, so only the explicit choice of a
+// cluster of one lowers it. It depends on settings and not on the members in view, which a partition or a slow start would reduce.
+func defaultCopies(group locks.Service) int {
+	if group.IsClusterOfOne() {
+		return 1
+	}
+	return 3
 }

@@ -17,7 +17,7 @@
 //	group, err := quorum.Start(node, quorum.Config{Expect: 3})
 //	…
 //	service, err := sharded.Start(node, sharded.Config{
-//		Placement: placement.Config{Shards: 1024, Copies: 3, Quorum: group},
+//		Placement: placement.Config{Shards: 1024, Quorum: group},
 //		Service:   "http", // the name of the address in hearsay.Config.Services
 //	}, store)
 //	…
@@ -36,10 +36,9 @@
 // [docs/reference/sharded-guarantees.md] lists the assumptions and exceptions. In short:
 //
 //   - Stopping a member with hearsay.Node.Drain loses no data and fails no requests.
-//   - With two or more replicas, a single crash loses no data. Requests wait for the failover.
+//   - A shard has three replicas by default, so a single crash loses no data. Requests wait for the failover.
 //   - With a [DurableStore], a power cut loses no data, and a stale disk brings back no deleted keys.
-//   - If all replicas of a shard are missing, the next leaseholder reports it and serves without their data. With
-//     Config.WaitForData, or a DurableStore and a quorum, it waits instead.
+//   - If all replicas of a shard are missing, it waits for them, unless Config.Cache is set or an operator accepts the loss.
 //   - On the minority side of a partition, requests time out.
 //   - A write that gets no response takes effect at most once, at any later time.
 //

@@ -65,13 +65,12 @@ func (f *failedLogins) get(_ context.Context, user string, _ *wire.Empty) (*wire
 
 // startLogins starts the service on a real or simulated node.
 func startLogins(node hearsay.AnyNode) (*sharded.Service, error) {
-	group, err := quorum.Start(node, quorum.Config{Expect: 3})
-	if err != nil {
+	if _, err := quorum.Start(node, quorum.Config{Expect: 3}); err != nil {
 		return nil, err
 	}
 	store := &failedLogins{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement: placement.Config{Shards: 64, Copies: 3, Quorum: group},
+		Placement: placement.Config{Shards: 64},
 		Lifetime:  func(string, []byte) time.Duration { return time.Minute },
 	}, store)
 	if err != nil {

@@ -58,15 +58,11 @@ func (s *cartStore) list(_ context.Context, user string, _ *wire.Empty) (*wire.S
 }
 
 func startCarts(node hearsay.AnyNode) (*sharded.Service, error) {
-	group, err := quorum.Start(node, quorum.Config{Expect: 3})
-	if err != nil {
+	if _, err := quorum.Start(node, quorum.Config{Expect: 3}); err != nil {
 		return nil, err
 	}
 	store := &cartStore{}
-	service, err := sharded.Start(node, sharded.Config{
-		Placement:   placement.Config{Shards: 64, Copies: 3, Quorum: group},
-		WaitForData: true,
-	}, store)
+	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 64}}, store)
 	if err != nil {
 		return nil, err
 	}
@@ -97,10 +93,9 @@ func startCartsHTTP(node hearsay.AnyNode, client *http.Client) (http.Handler, er
 	}
 	store := &cartStore{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement:   placement.Config{Shards: 64, Copies: 3, Quorum: group},
-		WaitForData: true,
-		Service:     "http",
-		Client:      client, // nil for plain HTTP; sim.Node.Client in a simulation
+		Placement: placement.Config{Shards: 64, Quorum: group},
+		Service:   "http",
+		Client:    client, // nil for plain HTTP; sim.Node.Client in a simulation
 	}, store)
 	if err != nil {
 		return nil, err

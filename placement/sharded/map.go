@@ -20,7 +20,6 @@ import (
 // The defaults of a Map. The number of shards can never change, because stores depend on it.
 const (
 	defaultMapShards = 256
-	defaultMapCopies = 3
 	// defaultMapTimeoutIntervals is Config.Timeout in probe intervals. It covers the failover of a member that was slow
 	// recently, whose crash takes three times as long to detect.
 	defaultMapTimeoutIntervals = 20
@@ -45,14 +44,13 @@ type Map[T any] struct {
 // StartMap starts this member's part of a map. Give only the first type argument. The map stops with the node, and
 // hearsay.Node.Drain and Leave hand over its data.
 //
-// The node must run a quorum. Shards defaults to 256, Copies to 3, and Timeout to twice that of [Start].
+// The node must run a quorum. Shards defaults to 256, and Timeout to twice that of [Start].
 // Lifetime and Service must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
 //
 // Members may have different versions of T, as long as no field number has two types. StartMap fails if the Store has
 // values of a conflicting type. While other members run the map with one, all operations fail with hearsay.ErrNotCalled.
 //
-// With a nil Store, the data is in memory, and a shard whose replicas are all down or cut off starts empty, unless
-// Config.WaitForData is set. Package diskstore keeps the data on disk.
+// With a nil Store, the data is in memory. Package diskstore keeps the data on disk.
 //
 // updates are those that this member can run. They are in place before it gets its first request.
 func StartMap[T any, P hearsay.Message[T]](
@@ -68,7 +66,6 @@ func startMap[T any](
 		return nil, fmt.Errorf("sharded: %w", err)
 	}
 	config.Placement.Shards = cmp.Or(config.Placement.Shards, defaultMapShards)
-	config.Placement.Copies = cmp.Or(config.Placement.Copies, defaultMapCopies)
 	config.Timeout = cmp.Or(config.Timeout,
 		timing{hearsay.RuntimeOf(node).ProbeInterval()}.probeIntervals(defaultMapTimeoutIntervals))
 	if store == nil {

@@ -14,7 +14,7 @@ import (
 // A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping, as long as its volume is kept.
 // A replica in memory ends with its process, so it moves even while the voters are stopped (quorum_evacuation.go).
 // If all members stop cleanly, the last ones tell the quorum that the data up to some fencing token is discarded. Otherwise
-// Config.WaitForData would make the next leaseholders wait for that data forever.
+// the next leaseholders would wait for that data forever.
 
 // succession returns what has become of the data of the draining member, and why the drain is not finished.
 func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
@@ -91,7 +91,7 @@ func (s *Service) isQuorumShutDown() bool {
 }
 
 // waitsForMemory reports whether leaseholders wait for missing replicas although these are only in memory.
-func (s *Service) waitsForMemory() bool { return s.config.WaitForData && s.disk == nil }
+func (s *Service) waitsForMemory() bool { return !s.config.Cache && s.disk == nil }
 
 // prepareLeave tells later leaseholders not to wait for the data in memory, if no member remains or can return with it.
 func (s *Service) prepareLeave() {

@@ -75,7 +75,7 @@ func (t *tenure) readSet() (*shardedv1.InSyncSet, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case value.OtherSlots != 0 && s.config.WaitForData: // the sets were recorded for another number of shards
+	case value.OtherSlots != 0 && !s.config.Cache: // the sets were recorded for another number of shards
 		return nil, s.binding.refuse(s.otherShards(value.OtherSlots))
 	}
 	if err := set.Unmarshal(value.Data); err != nil || set.Format > setFormat {

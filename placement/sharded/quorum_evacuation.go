@@ -80,7 +80,7 @@ func (s *Service) progressOfEvacuation(keepers []*member) (nodeapi.Succession, e
 }
 
 // reviewEvacuation returns nil if one of the keepers stands in for the replica. An empty one counts too, because
-// Config.WaitForData would wait for it.
+// the next leaseholder would wait for it.
 func (sh *shard) reviewEvacuation(keepers []*member) error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

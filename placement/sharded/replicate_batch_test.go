@@ -99,6 +99,6 @@ func TestStopReportsAKeyThatCannotBeCopied(t *testing.T) {
 		if err := c.stop(nodes[0]); err == nil {
 			c.t.Error("Stop returns nil")
 		}
-		c.must(http.MethodGet, nodes[1], "good", "")
+		c.expect(http.MethodGet, nodes[1], "good", "", http.StatusServiceUnavailable, "waits for the data")
 	})
 }

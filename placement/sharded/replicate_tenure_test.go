@@ -31,8 +31,6 @@ func withDelay(delay *time.Duration) func(*sim.Node, store) Store {
 	return func(n *sim.Node, data store) Store { return slowStore{data, n, delay} }
 }
 
-func waitForData(config *Config) { setWaiting(config, true) }
-
 // The data takes 80 s, and the old holder serves all that time.
 func TestSlowHandoverLosesNothing(t *testing.T) {
 	const keys = 800
@@ -89,11 +87,11 @@ func TestLargeKeyMovesBesideChanges(t *testing.T) {
 // The shard moves after the time of Handover, but its new leaseholder serves only with the data.
 func TestExplicitHandoverLosesNothing(t *testing.T) {
 	testenv.Slow(t)
-	for _, waits := range []bool{false, true} {
+	for _, isCache := range []bool{false, true} {
 		var delay time.Duration
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, wrap: withDelay(&delay), configure: func(config *Config) {
 			config.Placement.Handover = 5 * time.Second
-			setWaiting(config, waits)
+			config.Cache = isCache
 		}})
 		nodes := c.roles("log")
 		c.each(http.MethodPut, nodes[0], 3000, "v")
@@ -102,7 +100,7 @@ func TestExplicitHandoverLosesNothing(t *testing.T) {
 		nodes[0].Go(func() { _ = nodes[0].Drain(context.Background()) })
 		c.run(10 * time.Second)
 		if !c.services[nodes[1].ID()].shards.HoldsShard(0) || len(c.begun) > 0 {
-			t.Errorf("waiting %v: twice the time of Handover later, %v does not hold, or has begun %v", waits, nodes[1], c.begun)
+			t.Errorf("Cache %v: twice the time of Handover later, %v does not hold, or has begun %v", isCache, nodes[1], c.begun)
 		}
 		c.expect(http.MethodGet, nodes[1], "log", "", http.StatusServiceUnavailable, "is still getting the data")
 		c.run(time.Minute)
@@ -111,7 +109,7 @@ func TestExplicitHandoverLosesNothing(t *testing.T) {
 }
 
 func TestRefusedRequestKeepsTheKeyOfAMemberThatIsAway(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: waitForData})
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1})
 	nodes, keys := c.roles("a"), []string{"a", "b", "c"}
 	for _, key := range keys {
 		c.must(http.MethodPut, nodes[0], key, "precious")
@@ -134,7 +132,7 @@ func TestRefusedRequestKeepsTheKeyOfAMemberThatIsAway(t *testing.T) {
 
 // A shard that has begun without the data of a member does not take that back, which would undo its deletions.
 func TestCacheDropsTheKeysOfAMemberThatReturns(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1})
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: asCache})
 	nodes := c.roles("a")
 	for _, key := range []string{"a", "b", "c"} {
 		c.must(http.MethodPut, nodes[0], key, "old")
@@ -178,7 +176,7 @@ func forLosses(t *testing.T, configure func(*Config), test func(c *cluster, owne
 
 func TestBeginningWithoutDataIsReported(t *testing.T) {
 	testenv.Slow(t)
-	forLosses(t, nil, func(c *cluster, owners []*sim.Node, other *sim.Node, _ func()) {
+	forLosses(t, asCache, func(c *cluster, owners []*sim.Node, other *sim.Node, _ func()) {
 		c.expect(http.MethodGet, other, "a", "", http.StatusNotFound, "")
 		if log := c.log.String(); !slices.Equal(c.begun, []int{0}) || !strings.Contains(log, "without their data") || !strings.Contains(log, "shards=0") {
 			c.t.Errorf("OnMissingData has named %v, and the log is %s", c.begun, log)
@@ -191,9 +189,9 @@ func TestBeginningWithoutDataIsReported(t *testing.T) {
 	})
 }
 
-func TestWaitForDataEndsWithTheDataOrTheCommand(t *testing.T) {
+func TestWaitForMissingDataEndsWithTheDataOrTheCommand(t *testing.T) {
 	testenv.Slow(t)
-	forLosses(t, waitForData, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {
+	forLosses(t, nil, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {
 		c.run(10 * time.Minute)
 		const command = "hearsay call 'sharded/begin' '{}'"
 		c.expect(http.MethodPost, other, "a", "c", http.StatusServiceUnavailable, command)
@@ -215,8 +213,8 @@ func TestWaitForDataEndsWithTheDataOrTheCommand(t *testing.T) {
 	})
 }
 
-func TestWaitForDataOutlastsARollingRestart(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: waitForData})
+func TestWaitForMissingDataOutlastsARollingRestart(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1})
 	nodes := c.roles("a")
 	c.must(http.MethodPut, nodes[0], "a", "x")
 	for _, n := range nodes {
@@ -228,7 +226,7 @@ func TestWaitForDataOutlastsARollingRestart(t *testing.T) {
 
 // The copy that returns has missed a change, which was confirmed by two members that are gone.
 func TestStaleCopyIsNotTakenForComplete(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 6, copies: 2, shards: 1, configure: waitForData})
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 6, copies: 2, shards: 1})
 	stale := c.roles("a")[1]
 	c.must(http.MethodPut, stale, "a", "old")
 	stale.Pause(30 * time.Second)
@@ -247,7 +245,7 @@ func TestStaleCopyIsNotTakenForComplete(t *testing.T) {
 func TestNoAlarmWithoutALoss(t *testing.T) {
 	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
-		c := simulate(t, setup{seed: seed, nodes: 4, copies: 2, link: wideLink, configure: waitForData})
+		c := simulate(t, setup{seed: seed, nodes: 4, copies: 2, link: wideLink})
 		c.each(http.MethodPut, c.Nodes()[0], 50, "v")
 		for i, fault := range []fault{(*sim.Node).Pause, (*sim.Node).CrashFor, (*sim.Node).CutOff, (*sim.Node).Sleep} {
 			fault(c.Nodes()[i], time.Duration(c.Rand().Int64N(int64(15*time.Second))))
@@ -269,7 +267,7 @@ func TestNoAlarmWithoutALoss(t *testing.T) {
 func TestNoAlarmIfNobodyCanHaveServedTheShard(t *testing.T) {
 	testenv.Slow(t)
 	for copies, paused := range map[int]int{1: 1, 2: 6} {
-		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 5, copies: copies, configure: waitForData})
+		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 5, copies: copies})
 		nodes := c.roles("a")
 		c.must(http.MethodPut, nodes[0], "a", "x")
 		for _, n := range append(nodes, c.client)[:paused] {

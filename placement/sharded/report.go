@@ -74,7 +74,7 @@ type reporter struct {
 	findings   []hearsay.Finding
 	// logged has the time of the last log line, by kind of finding.
 	logged map[string]time.Time
-	// beginMethod is the name of the method with which an operator ends the wait of Config.WaitForData, or empty.
+	// beginMethod is the name of the method with which an operator ends the wait for missing data, or empty.
 	beginMethod string
 }
 
@@ -203,7 +203,7 @@ func problemText(f hearsay.Finding) string {
 	return f.Summary()
 }
 
-// handleBegin registers the method with which an operator ends the wait of Config.WaitForData. That method responds with
+// handleBegin registers the method with which an operator ends the wait for missing data. That method responds with
 // the number of shards that were waiting.
 func (r *reporter) handleBegin() error {
 	name, err := r.s.calls.handleCommand("begin", func() (count int64, err error) {
@@ -266,14 +266,18 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	giveUp := "restart the members without Config.WaitForData"
+	giveUp := "restart the members with Config.Cache"
 	if name := r.beginMethod; name != "" {
 		giveUp = "run: " + callCommand(name)
 	}
 	if len(missing) == 0 {
 		return "the quorum has no record of the in-sync replicas. Start all members that still have data, and then " + giveUp
 	}
-	return fmt.Sprintf("bring back the data of %s. To continue without it, %s", membersOr(missing, ""), giveUp)
+	remedy := "bring back the data of " + membersOr(missing, "") + ". "
+	if r.s.disk == nil {
+		remedy += "If the service is only a cache, set Config.Cache. "
+	}
+	return remedy + "To continue without the data, " + giveUp
 }
 
 // callCommand returns the command that calls a method on all members.

@@ -268,8 +268,8 @@ func TestCallWithoutAMajorityIsNotCalled(t *testing.T) {
 }
 
 func TestServiceCanBeOpenedAgain(t *testing.T) {
-	for _, waitsForData := range []bool{false, true} {
-		change := func(m *server, config *Config) { withoutHTTP(m, config); setWaiting(config, waitsForData) }
+	for _, isCache := range []bool{false, true} {
+		change := func(m *server, config *Config) { withoutHTTP(m, config); config.Cache = isCache }
 		servers{Copies: 2, Change: change, Routes: handleTexts}.run(t, 3, func(t *testing.T, c *servers) {
 			roles, want := c.roles("a"), ""
 			for _, m := range roles[:2] {
@@ -278,8 +278,7 @@ func TestServiceCanBeOpenedAgain(t *testing.T) {
 				old := m.service
 				old.Shards().Close()
 				m.store, want = &lockedStore{data: store{}}, want+m.ID()
-				config := Config{Placement: placement.Config{Shards: 8, Copies: 2, Quorum: m.group}}
-				setWaiting(&config, waitsForData)
+				config := Config{Placement: placement.Config{Shards: 8, Copies: 2, Quorum: m.group}, Cache: isCache}
 				m.service, err = Start(m.Node, config, m.store)
 				c.check(err)
 				handleTexts(m, nil)

@@ -44,7 +44,7 @@ func newTiersWith(t *testing.T, voters, copies int, voterDir, hostDir string) ti
 		}
 		group, err := quorum.Start(n, quorum.Config{Dir: hostDir})
 		r.check(err)
-		config := Config{Placement: placement.Config{Shards: 4, Copies: copies, Quorum: group}, WaitForData: true}
+		config := Config{Placement: placement.Config{Shards: 4, Copies: copies, Quorum: group}}
 		r.maps[n], err = StartMap[word](n, config, store{})
 		return err
 	}

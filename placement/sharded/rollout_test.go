@@ -35,7 +35,7 @@ const (
 // newRollout returns members that have the keys of expectKeys.
 func newRollout(t *testing.T, nodes int, kind storeKind) *rollout {
 	t.Helper()
-	r := &rollout{maps: map[*sim.Node]*wordMap{}, config: Config{Placement: placement.Config{Shards: 4}, WaitForData: true}}
+	r := &rollout{maps: map[*sim.Node]*wordMap{}, config: Config{Placement: placement.Config{Shards: 4}}}
 	r.deployment = newDeployment(t, kind, setup{})
 	r.start(nodes, testenv.Seed(1))
 	return r

@@ -218,7 +218,6 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 		Placement: placement.Config{Shards: 8, Copies: cmp.Or(c.Copies, 1)},
 		Service:   "http", Scheme: c.scheme(), Client: &http.Client{Transport: c.newTransport("member")},
 	}
-	setWaiting(&config, false)
 	if !node.Observer {
 		m.group, err = quorum.Start(m.Node, quorum.Config{Expect: 1})
 		c.check(err)

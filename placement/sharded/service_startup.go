@@ -53,7 +53,7 @@ func (s *Service) need() nodeapi.Need {
 // haltsDeployment reports whether the reason why the member stays out also keeps it from becoming ready.
 func (s *Service) haltsDeployment(refusal *hearsay.Finding) bool {
 	if refusal.Kind == kindMismatch {
-		return s.config.WaitForData
+		return !s.config.Cache
 	}
 	return s.binding.isKeepingAbandoned()
 }

@@ -26,7 +26,9 @@ func TestDeletedKeysStayDeletedWhileAMemberIsAway(t *testing.T) {
 	testenv.Slow(t)
 	forCopies(t, 1, func(t *testing.T, seed uint64, copies int) {
 		const keys = 600
-		c := simulate(t, setup{seed: seed, nodes: 3, copies: copies, shards: 1})
+		c := simulate(t, setup{seed: seed, nodes: 3, copies: copies, shards: 1, configure: func(config *Config) {
+			config.Cache = copies == 1 // or the deletions would wait for the member
+		}})
 		nodes := c.roles("")
 		c.each(http.MethodPut, nodes[0], keys, "v")
 		nodes[0].Pause(55 * time.Minute)

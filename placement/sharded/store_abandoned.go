@@ -2,7 +2,7 @@ package sharded
 
 import "fmt"
 
-// A service in memory without Config.WaitForData is a cache, and begins a shard although its replicas are missing. That also moves
+// A cache begins a shard although its replicas are missing. That also moves
 // a service from disk to memory. But the members may have started without their Stores by mistake. The replicas on those disks
 // are stale by their epochs, and yet have the only copy of their data. They are called abandoned.
 //

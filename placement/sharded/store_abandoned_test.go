@@ -15,13 +15,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// startWithoutStores stops all members of a map on disk, and starts them in memory without WaitForData. The map must then
+// startWithoutStores stops all members of a map on disk, and starts them as a cache. The map must then
 // take writes. The result has the disks.
 func (r *rollout) startWithoutStores() (disks map[string]*simDisk) {
 	r.t.Helper()
 	r.check(r.stopWithin(promptly, r.hosts...))
 	disks = maps.Clone(r.disks)
-	r.kind, r.config.WaitForData = inMemory, false
+	r.kind, r.config.Cache = inMemory, true
 	forAll(r.hosts, (*sim.Node).Start)
 	r.run(promptly)
 	n := r.hosts[0]
@@ -36,6 +36,7 @@ func (r *rollout) restartWith(n *sim.Node, kind storeKind, disk *simDisk) {
 	r.t.Helper()
 	r.check(r.stopWithin(gracePeriod, n))
 	r.kind, r.disks[n.ID()] = kind, disk
+	r.config.Cache = kind == inMemory
 	n.Start()
 	r.run(promptly)
 }
@@ -149,7 +150,6 @@ func TestRollingMoveToMemoryAndBackNeedsNoOperator(t *testing.T) {
 	testenv.Slow(t)
 	r := newRollout(t, 3, batched)
 	disks := maps.Clone(r.disks)
-	r.config.WaitForData = false
 	for _, kind := range []storeKind{inMemory, batched} {
 		for _, n := range r.hosts {
 			r.restartWith(n, kind, disks[n.ID()])
@@ -165,7 +165,7 @@ func TestStoresAreKeptIfTheFirstLeaseholderInMemoryCrashes(t *testing.T) {
 	r := newRollout(t, 3, batched)
 	r.check(r.stopWithin(promptly, r.hosts...))
 	disks := maps.Clone(r.disks)
-	r.kind, r.config.WaitForData = inMemory, false
+	r.kind, r.config.Cache = inMemory, true
 	forAll(r.hosts, (*sim.Node).Start)
 	var holder *sim.Node
 	r.until(func() bool {

@@ -131,7 +131,7 @@ func (b *binding) typeOnDisk() uint64 {
 
 // wouldOutdate reports whether this member, by beginning a shard without its data, would make the disks of another type stale.
 func (b *binding) wouldOutdate(set *shardedv1.InSyncSet) bool {
-	return !b.s.config.WaitForData && set.StoredType != 0 && set.StoredType != b.valueType.hash()
+	return b.s.config.Cache && set.StoredType != 0 && set.StoredType != b.valueType.hash()
 }
 
 // noteKeysRestored runs once the Store has been read. If that has data but no quorum, it was written without one.

@@ -510,17 +510,17 @@ func TestBindingOutdatesNoDiskOfAnotherType(t *testing.T) {
 	earlier.disk = nil
 	inMemory := earlier.binding.typeOnDisk()
 	for name, row := range map[string]struct {
-		recorded          uint64
-		program           valueType
-		waitForData, want bool
+		recorded      uint64
+		program       valueType
+		isCache, want bool
 	}{
-		"other type":                {onDisk, numbersType, false, true},
-		"same type":                 {onDisk, wordsType, false, false},
-		"other type in memory":      {inMemory, numbersType, false, false},
-		"the member waits for data": {onDisk, numbersType, true, false},
+		"other type":                {onDisk, numbersType, true, true},
+		"same type":                 {onDisk, wordsType, true, false},
+		"other type in memory":      {inMemory, numbersType, true, false},
+		"the member waits for data": {onDisk, numbersType, false, false},
 	} {
 		s := newIdleService(t, row.program)
-		s.config.WaitForData = row.waitForData
+		s.config.Cache = row.isCache
 		if s.binding.wouldOutdate(&shardedv1.InSyncSet{StoredType: row.recorded}) != row.want {
 			t.Errorf("%s: wouldOutdate returns %t", name, !row.want)
 		}

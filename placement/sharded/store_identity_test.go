@@ -60,7 +60,7 @@ func (s *mixedSite) main(n *sim.Node) error {
 	if s.program == nil {
 		return nil
 	}
-	config := Config{Placement: placement.Config{Name: "words", Shards: s.shards}}
+	config := Config{Placement: placement.Config{Name: "words", Shards: s.shards}, Cache: s.kind == inMemory}
 	_, data, err := s.prepare(n, &config)
 	s.maps[n], s.services[n.ID()], s.startErrs[n] = s.program(n, config, data)
 	return err

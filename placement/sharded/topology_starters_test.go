@@ -26,13 +26,12 @@ func TestEmptyMemberWaitsForThoseThatReadTheirDisks(t *testing.T) {
 	testenv.Slow(t)
 	for _, test := range []struct {
 		beforeStart, inStart time.Duration
-		waitForData          bool
 		empty                string
 	}{
-		{0, 20 * time.Second, true, "n9"},
-		{0, 100 * time.Second, false, "n9"},
-		{45 * time.Second, 0, false, "n9"},
-		{45 * time.Second, 45 * time.Second, false, "n2"},
+		{0, 20 * time.Second, "n9"},
+		{0, 100 * time.Second, "n9"},
+		{45 * time.Second, 0, "n9"},
+		{45 * time.Second, 45 * time.Second, "n2"},
 	} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			all, isSlow := disks{}, map[string]bool{}
@@ -43,7 +42,6 @@ func TestEmptyMemberWaitsForThoseThatReadTheirDisks(t *testing.T) {
 			}
 			c := simulate(t, setup{
 				seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 2,
-				configure: func(config *Config) { setWaiting(config, test.waitForData) },
 				wrap: func(n *sim.Node, data store) Store {
 					delay(n, test.beforeStart)
 					return largeDisk{all.wrap(n, data).(DurableStore), func() { delay(n, test.inStart) }}
@@ -141,7 +139,7 @@ func TestRestartOfTheSeedsLosesNoWrite(t *testing.T) {
 
 // The member holds all shards, and the quorum remembers the members that had their data.
 func TestServiceIsNotNewAfterACrashOfAll(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: waitForData})
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1})
 	n := c.Node("n0")
 	c.run(70 * time.Second) // until the state file has all members
 	for _, other := range c.Nodes() {

@@ -29,8 +29,6 @@ type Member struct {
 	node hearsay.AnyNode
 	// state is nil without cluster state.
 	state *clusterstate.Store
-	// expect is quorum.Config.Expect.
-	expect int
 	// started is closed when the start function has succeeded.
 	started chan struct{}
 
@@ -44,8 +42,8 @@ type Member struct {
 }
 
 // New returns the Member of a node, which Of finds from then on.
-func New(node hearsay.AnyNode, state *clusterstate.Store, expect int) *Member {
-	m := &Member{node: node, state: state, expect: expect, started: make(chan struct{})}
+func New(node hearsay.AnyNode, state *clusterstate.Store) *Member {
+	m := &Member{node: node, state: state, started: make(chan struct{})}
 	return nodeapi.Register(nodeapi.Of(node).Host, m)
 }
 
@@ -56,15 +54,6 @@ func Of(node hearsay.AnyNode) *Member {
 		panic("app: the App was made by hand: get it from app.Main, app.Run or apptest.Simulate")
 	}
 	return m
-}
-
-// Copies returns the number of replicas of a map. Two members suffice for three, so no setting but the explicit choice of a
-// cluster of one lowers it.
-func (m *Member) Copies() int {
-	if m.expect == 1 {
-		return 1
-	}
-	return 3
 }
 
 // Reserve fails if it has been called with the name before.

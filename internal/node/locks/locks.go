@@ -36,6 +36,8 @@ type Service interface {
 	IsWorking() bool
 	// IsEphemeral reports whether the process is a candidate whose log ends with it.
 	IsEphemeral() bool
+	// IsClusterOfOne reports whether the settings of the process say so: quorum.Config.Expect is 1, and the node has no seeds.
+	IsClusterOfOne() bool
 }
 
 // Charter identifies a group.

@@ -39,7 +39,7 @@ func checkStores(t *testing.T, want map[string]string, stores ...recordedStore) 
 		group, err := quorum.Start(n, quorum.Config{Expect: len(stores)})
 		must(t, err)
 		store, config := stores[n.Index()], placement.Config{Shards: 1, Copies: len(stores), Quorum: group}
-		service, err := sharded.Start(n, sharded.Config{Placement: config, WaitForData: true}, store)
+		service, err := sharded.Start(n, sharded.Config{Placement: config}, store)
 		n.After(30*time.Second, func() {
 			n.Go(func() { _ = service.Do(t.Context(), "later", func(uint64) { store.Data["later"] = "3" }) }) // only the holder can
 		})

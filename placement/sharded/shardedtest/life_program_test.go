@@ -76,9 +76,9 @@ func (p *program) open() (err error) {
 func (p *program) config() sharded.Config {
 	l := p.l
 	config := sharded.Config{
-		Placement:   placement.Config{Shards: l.shards, Copies: l.copies, Quorum: p.group},
-		Timeout:     l.timeout,
-		WaitForData: l.waitsForData,
+		Placement: placement.Config{Shards: l.shards, Copies: l.copies, Quorum: p.group},
+		Timeout:   l.timeout,
+		Cache:     l.isInMemory && !l.waitsForData,
 		OnMissingData: func(shards []int) {
 			if !l.hasLostMemory {
 				l.fail("%v misses the data of the shards %v", p, shards)

@@ -133,7 +133,7 @@ type life struct {
 type shape struct {
 	size, seedNodes, zones, shards int
 	isBatched, hasMassExpiry       bool
-	// Only an orchestrated life is in memory, where it may have Config.WaitForData, or volumes that end with each stop.
+	// Only an orchestrated life is in memory, where it may be a cache, or have volumes that end with each stop.
 	isOrchestrated, isInMemory, waitsForData, isEphemeral bool
 	// isTroubled: an orchestrated life meets faults. Only such a life has cluster state.
 	isTroubled, hasClusterState bool

@@ -21,7 +21,7 @@ type Member struct {
 	// Node is the node of the process.
 	Node *sim.Node
 	// Config is the configuration for Start, with the quorum that runs on Node, and the settings that the seed has drawn. A
-	// service without HTTP clears Service. The verdict does not cover Handover.
+	// service without HTTP clears Service. Start ignores Cache for a durable store. The verdict does not cover Handover.
 	Config sharded.Config
 	// Disk keeps its content for the next process of the member. A sharded.DurableStore keeps its data there. It is
 	// never nil.
@@ -63,6 +63,7 @@ func (m *Member) Start(store sharded.Store) (*sharded.Service, error) {
 	if durable, ok := store.(sharded.DurableStore); ok {
 		wrapped = faultyDisk{faultyStore{m, store}, durable}
 		m.isDurable = true
+		config.Cache = false
 	}
 	var err error
 	m.service, err = sharded.Start(m.Node, config, wrapped)
@@ -133,7 +134,7 @@ func (m *Member) findings() (kinds []string) {
 	return kinds
 }
 
-func (m *Member) isCache() bool { return !m.Config.WaitForData && !m.isDurable }
+func (m *Member) isCache() bool { return m.Config.Cache && !m.isDurable }
 
 // isReady is the readiness check of a deployment.
 func (m *Member) isReady() bool { return m.isAwake() && hearsay.Ready(m.Node) == nil }

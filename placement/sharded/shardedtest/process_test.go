@@ -192,7 +192,6 @@ func (s settings) startService(node *hearsay.Node) (*sharded.Service, http.Handl
 	store := sharded.Store(data)
 	config := sharded.Config{
 		Placement: placement.Config{Shards: processShards, Copies: 3, Quorum: group}, Service: "http",
-		WaitForData: true,
 	}
 	if s.IsDurable {
 		store = durableTexts{data}

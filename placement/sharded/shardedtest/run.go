@@ -224,7 +224,7 @@ func (r *run) start(n *sim.Node) error {
 	h := r.hosts[n.Index()]
 	m := &Member{Node: n, Disk: h.disk, run: r, host: h, Config: sharded.Config{
 		Placement: placement.Config{Shards: r.shards, Copies: r.Copies, Quorum: group}, Service: "http", Client: n.Client(),
-		WaitForData: !r.isCache,
+		Cache: r.isCache,
 	}}
 	h.member = m
 	h.downTime = time.Second
