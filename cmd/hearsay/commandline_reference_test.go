@@ -33,6 +33,7 @@ var referencePages = []struct{ file, title, commands string }{
 	{"kv", "Using the key-value store", "kv"},
 	{"field", "Using typed cluster state", "field"},
 	{"map", "Using sharded maps", "map"},
+	{"replicas", "Recovering the replicas of shards", "replicas"},
 	{"call", "Calling methods", "call"},
 	{"topics", "Using topics", "publish subscribe"},
 	{"keys", "Managing keys and certificates", "keygen cert keys"},

@@ -13,7 +13,7 @@
 //	inspect_*     doctor, status, members, watch, top, ui, wait, shards
 //	admit_*       join, forget, quarantine, release
 //	service*      service, health, checks, renew
-//	data_*        state, kv, field, map, call
+//	data_*        state, kv, field, map, replicas, call
 //	topic_*       publish, subscribe
 //	quorum*       quorum, lock
 //	encryption_*  keys, keygen; cert is in internal/certcmd

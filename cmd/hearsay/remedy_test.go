@@ -88,7 +88,12 @@ var remedies = map[string][]func(*ward){
 			w.cures(w.want("quarantine[n1]", "", 1), "release")
 		}
 	}},
-	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_tenure_test.go", "TestWaitForMissingDataEndsWithTheDataOrTheCommand")},
+	"placement/sharded/report.go replicas":        {pastedBy("cmd/hearsay/data_replicas_test.go", "TestLossIsAcceptedAndMendedAsTheFindingsSay")},
+	"placement/sharded/store_binding.go replicas": {pastedBy("placement/sharded/store_binding_test.go", "TestForeignStoreIsNeverOverwrittenByANewService")},
+	"placement/sharded/store_abandoned.go replicas": { // export and discard
+		pastedBy("cmd/hearsay/data_replicas_test.go", "TestLossIsAcceptedAndMendedAsTheFindingsSay"),
+		pastedBy("cmd/hearsay/data_replicas_test.go", "TestLossIsAcceptedAndMendedAsTheFindingsSay"),
+	},
 	"internal/agent/part_reload.go reload":          {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/run_agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicacalls"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -304,14 +305,20 @@ func (d *deployment) expectFinding(kind, text string) string {
 }
 
 // paste runs the command at the end of a finding.
-func (d *deployment) paste(finding string) {
-	d.t.Helper()
-	_, command, _ := strings.Cut(finding, "hearsay call '")
-	method := hearsay.NewMethod[wire.Empty, wire.Int64Value](strings.TrimSuffix(command, "' '{}'"))
-	for _, n := range d.running() {
-		d.in(d.client, func() {
-			if _, err := method.Call(d.client.Context(time.Second), d.client, n.ID(), &wire.Empty{}); err != nil {
-				d.t.Error(err)
+func (c *cluster) paste(finding string) {
+	c.t.Helper()
+	const prefix = "hearsay replicas "
+	words := strings.Fields(strings.ReplaceAll(finding[strings.LastIndex(finding, prefix)+len(prefix):], "''", "/"))
+	operation := replicacalls.Operation(strings.Replace(words[0], "accept-loss", string(replicacalls.Begin), 1))
+	method := hearsay.NewMethod[wire.Empty, wire.Int64Value](operation.Of(strings.Trim(words[1], "/")))
+	for _, n := range c.Nodes() {
+		isNamed := len(words) < 3 || words[2] == n.ID()
+		if !isNamed || !n.Running() || n == c.client {
+			continue
+		}
+		c.in(n, func() {
+			if _, err := method.Call(n.Context(time.Second), n, n.ID(), &wire.Empty{}); err != nil {
+				c.t.Error(err)
 			}
 		})
 	}

@@ -17,7 +17,7 @@ type epoch struct {
 	fence uint64
 	// number rises with each epoch that this leaseholder makes.
 	number uint64
-	// origin is the fencing token with which a leaseholder in memory last began the shard without its data, or 0. Each epoch
+	// origin is the fencing token with which a leaseholder last began the shard without its data, or 0. Each epoch
 	// passes it on to the next (store_abandoned.go).
 	origin uint64
 }

@@ -279,6 +279,7 @@ func (r *quorumRules) owesEpoch(f *follower) bool {
 func (r *quorumRules) recordEpoch() {
 	set, e := &r.set, r.set.epoch
 	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.recordedSet.IsOriginal}
+	record.Superseded = r.history.encodeSuperseded()
 	record.StoredType = r.s.binding.typeOnDisk()
 	record.Storage = shardedv1.StorageMemory
 	if r.s.disk != nil {

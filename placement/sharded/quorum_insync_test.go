@@ -121,7 +121,7 @@ func TestOperatorGoesOnWithTheLatestBackup(t *testing.T) {
 		d.disks = backups
 		forAll(d.hosts, (*sim.Node).Start)
 		d.run(30 * time.Second)
-		d.paste(d.expectFinding(kindDataMissing, "begin"))
+		d.paste(d.expectFinding(kindDataMissing, "accept-loss"))
 		d.settle()
 		d.expectAll("after n0")
 		for _, sh := range d.services["n0"].all { // a backup stays current while nothing changes

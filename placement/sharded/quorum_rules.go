@@ -18,7 +18,7 @@ import "slices"
 //     records an epoch of its own before it serves. That makes all replicas stale that it has not reached, or that an
 //     earlier leaseholder still writes to.
 //  4. A stale replica is overwritten, and never merged (replicate_overwrite.go). So it revives no deleted key, however old
-//     it is. A disk that a service in memory has begun without is kept instead (store_abandoned.go).
+//     it is. One that the shard has begun without is kept instead (store_abandoned.go).
 //  5. A replica has one session at a time, and a leaseholder checks its lease after it has opened one. So no message of an
 //     earlier leaseholder takes effect after the next leaseholder has seen the replica.
 //
@@ -76,7 +76,7 @@ func (r *quorumRules) mayHaveReplica(m *member) bool {
 
 // advance goes through the phases in their order, as far as it can.
 func (r *quorumRules) advance(top *topology) {
-	if r.phase == phaseReading || !top.isStoreUsable {
+	if r.phase == phaseReading || !top.isStoreUsable || r.shard.isAbandoned.Load() {
 		return
 	}
 	r.evictFailed(top)

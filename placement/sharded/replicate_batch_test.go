@@ -100,5 +100,7 @@ func TestStopReportsAKeyThatCannotBeCopied(t *testing.T) {
 			c.t.Error("Stop returns nil")
 		}
 		c.expect(http.MethodGet, nodes[1], "good", "", http.StatusServiceUnavailable, "waits for the data")
+		c.paste(c.finding(c.member("good", true), kindDataMissing))
+		c.must(http.MethodGet, nodes[1], "good", "")
 	})
 }

@@ -193,7 +193,7 @@ func TestWaitForMissingDataEndsWithTheDataOrTheCommand(t *testing.T) {
 	testenv.Slow(t)
 	forLosses(t, nil, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {
 		c.run(10 * time.Minute)
-		const command = "hearsay call 'sharded/begin' '{}'"
+		const command = "If the service is only a cache, set Config.Cache. To continue without the data, run: hearsay replicas accept-loss ''"
 		c.expect(http.MethodPost, other, "a", "c", http.StatusServiceUnavailable, command)
 		holder := c.Node(c.services[other.ID()].shards.Owner([]byte("a")))
 		if f := c.finding(holder, kindDataMissing); !strings.Contains(f, command) || !strings.Contains(c.log.String(), command) || len(c.begun) > 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicacalls"
 )
 
 // The kinds of findings. docs/reference/findings.md lists them.
@@ -27,6 +28,7 @@ const (
 	kindTooFew       = "shard_too_few_replicas"
 	kindBelowCopies  = "shard_below_copies"
 	kindForeign      = "shard_store_foreign"
+	kindAbandoned    = "shard_replica_abandoned"
 	kindMismatch     = "shard_settings_differ"
 	kindNoUpkeep     = "shard_store_upkeep_failed"
 )
@@ -74,8 +76,6 @@ type reporter struct {
 	findings   []hearsay.Finding
 	// logged has the time of the last log line, by kind of finding.
 	logged map[string]time.Time
-	// beginMethod is the name of the method with which an operator ends the wait for missing data, or empty.
-	beginMethod string
 }
 
 // reportName is the name under which the service reports to its node.
@@ -203,41 +203,6 @@ func problemText(f hearsay.Finding) string {
 	return f.Summary()
 }
 
-// handleBegin registers the method with which an operator ends the wait for missing data. That method responds with
-// the number of shards that were waiting.
-func (r *reporter) handleBegin() error {
-	name, err := r.s.calls.handleCommand("begin", func() (count int64, err error) {
-		if err := r.s.checkBeginCommand(); err != nil {
-			return 0, err
-		}
-		for _, sh := range r.s.all {
-			sh.mu.Lock()
-			if t := sh.tenure; t != nil && t.phase == phaseWaiting {
-				// Allow the leaseholder to serve without the missing data.
-				t.mayBeginWithoutData = true
-				count++
-				sh.review()
-			}
-			sh.mu.Unlock()
-		}
-		return count, nil
-	})
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.beginMethod = name
-	return err
-}
-
-// checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one tenure, and the
-// arrival of the missing members would end that tenure before it could serve.
-func (s *Service) checkBeginCommand() error {
-	has, needed := len(s.topology.Load().eligible), s.minReplicas()
-	if has < needed {
-		return fmt.Errorf("a shard needs %d members for its replicas, and the service has %d: start more, and run this command again", needed, has)
-	}
-	return nil
-}
-
 // unheard returns the running members that may have the data for which a tenure waits, and have not said what they have. The
 // caller holds the mutex of the shard.
 func (t *tenure) unheard(top *topology) (ids []string) {
@@ -264,12 +229,7 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 		return "wait for the running members that may have the data, and have not answered: " + membersOr(unheard, "") +
 			". If this persists, check their logs, load and network, and stop those that no longer have the service"
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	giveUp := "restart the members with Config.Cache"
-	if name := r.beginMethod; name != "" {
-		giveUp = "run: " + callCommand(name)
-	}
+	giveUp := "run: hearsay replicas accept-loss " + replicacalls.Operands(r.s.config.Placement.Name)
 	if len(missing) == 0 {
 		return "the quorum has no record of the in-sync replicas. Start all members that still have data, and then " + giveUp
 	}
@@ -278,11 +238,6 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 		remedy += "If the service is only a cache, set Config.Cache. "
 	}
 	return remedy + "To continue without the data, " + giveUp
-}
-
-// callCommand returns the command that calls a method on all members.
-func callCommand(method string) string {
-	return "hearsay call '" + strings.ReplaceAll(method, "'", `'\''`) + "' '{}'"
 }
 
 // membersOr lists up to five member IDs for a message, or returns otherwise if there are none.

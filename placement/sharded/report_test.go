@@ -33,13 +33,13 @@ func TestNobodyAdvisesToGiveUpTheDataOfARunningMember(t *testing.T) {
 			keeper.Start()
 			d.run(30 * time.Second)
 			_, refusal := d.do(http.MethodGet, holder, "k0", "")
-			if all := d.describe() + d.log.String() + refusal; strings.Contains(all, "sharded/begin") {
+			if all := d.describe() + d.log.String() + refusal; strings.Contains(all, "accept-loss") {
 				t.Fatal(all)
 			}
 			d.expectFinding(kindDataMissing, "have not answered: n2")
 			keeper.Crash()
 			d.run(30 * time.Second)
-			d.expectFinding(kindDataMissing, "sharded/begin")
+			d.expectFinding(kindDataMissing, "accept-loss")
 		})
 	}
 }

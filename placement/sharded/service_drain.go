@@ -106,6 +106,9 @@ func (s *Service) progressOfMove(table *placement.Table) (nodeapi.Succession, er
 	if !s.disk.isWritten() {
 		return nodeapi.Unfinished, errors.New("the Store has not recorded the handover")
 	}
+	if s.hasAbandoned() {
+		return nodeapi.Kept, nil
+	}
 	return nodeapi.HandedOver, nil
 }
 

@@ -20,8 +20,8 @@ type startup struct {
 	isOver atomic.Bool
 	// wasEmpty is true if the member has started without replicas. It is set before the first check.
 	wasEmpty bool
-	// hasFailed is true once the Store has failed before isOver.
-	hasFailed atomic.Bool
+	// wasWithdrawn is true once the member has left the placement because it had no use of its Store.
+	wasWithdrawn atomic.Bool
 	// batches counts the messages with existing data that have arrived, as a sign of progress. New writes do not count,
 	// because a replica whose transfer is stuck gets them too.
 	batches atomic.Uint64
@@ -30,9 +30,7 @@ type startup struct {
 // need tells the node's readiness check what the member still lacks. The zero Need means nothing. The member does not wait
 // for replicas that nobody can send.
 func (s *Service) need() nodeapi.Need {
-	// refusal says why the Store or the settings keep this member out of the service, or is nil.
-	refusal := s.binding.finding()
-	if refusal != nil && s.haltsDeployment(refusal) {
+	if refusal := s.haltingFinding(); refusal != nil {
 		// The member stores no shards. If it were ready, a deployment would replace the members that have the data.
 		return nodeapi.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
@@ -50,12 +48,12 @@ func (s *Service) need() nodeapi.Need {
 	return cmp.Or(s.needToGet(), s.needToGive())
 }
 
-// haltsDeployment reports whether the reason why the member stays out also keeps it from becoming ready.
-func (s *Service) haltsDeployment(refusal *hearsay.Finding) bool {
-	if refusal.Kind == kindMismatch {
-		return !s.config.Cache
+// haltingFinding returns a reason why the member stores no shards, if that also keeps it from becoming ready. Otherwise it returns nil.
+func (s *Service) haltingFinding() *hearsay.Finding {
+	if f := s.binding.finding(); f != nil && f.Kind == kindMismatch && !s.config.Cache {
+		return f
 	}
-	return s.binding.isKeepingAbandoned()
+	return s.abandonedFinding()
 }
 
 // needToGet names the replicas that other members have yet to send to this one.
@@ -121,23 +119,24 @@ func (s *Service) needToGive() nodeapi.Need {
 
 // isStarting reports whether the startup lasts, and the Store can take replicas.
 func (s *Service) isStarting() bool {
-	if s.startup.isOver.Load() || s.node.Observer() {
+	if s.startup.isOver.Load() || s.node.Observer() || s.hasAbandoned() {
 		return false
 	}
 	err := s.storeProblem()
 	return err == nil || err == errUnbound // the Store only waits for the member to join the quorum
 }
 
-// isReentering reports whether the Store of a new member works again, while the table does not give it shards yet.
+// isReentering reports whether a starting member can store again, while the table does not give it shards yet.
 func (s *Service) isReentering() bool {
 	isSelf := func(m placement.Member) bool { return m.ID == s.node.ID() && m.Weight > 0 }
-	return s.startup.hasFailed.Load() && !slices.ContainsFunc(s.shards.Table().Members(), isSelf)
+	return s.startup.wasWithdrawn.Load() && !slices.ContainsFunc(s.shards.Table().Members(), isSelf)
 }
 
 // reviewStartup ends the startup if the member has all its replicas.
 func (s *Service) reviewStartup() {
-	if !s.startup.isOver.Load() && s.startup.wasEmpty && s.disk.problem() != nil {
-		s.startup.hasFailed.Store(true)
+	cannotFill := s.startup.wasEmpty && s.disk.problem() != nil
+	if cannotFill || s.hasAbandoned() {
+		s.startup.wasWithdrawn.Store(true)
 	}
 	if !s.isStarting() || s.node.View().Freshness == hearsay.FreshnessPending {
 		return

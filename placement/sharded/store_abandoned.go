@@ -1,85 +1,107 @@
 package sharded
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+	"slices"
 
-// A cache begins a shard although its replicas are missing. That also moves
-// a service from disk to memory. But the members may have started without their Stores by mistake. The replicas on those disks
-// are stale by their epochs, and yet have the only copy of their data. They are called abandoned.
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicacalls"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// A shard begins without its in-sync replicas when an operator accepts their loss, when it is a cache, or after a clean stop of
+// all members in memory. A replica that returns later is stale by its epoch, and yet may have the only copy of confirmed writes.
+// So may the disks of members that were started without their Stores by mistake. Such a replica is called abandoned.
 //
-// So the epochs after such a beginning carry its fencing token, their origin (quorum_epoch.go). A replica on disk from before the
-// origin is neither overwritten nor dropped. Its member stays out of the service, and is not ready, until an operator decides:
+// The epochs after a beginning carry its fencing token, their origin (quorum_epoch.go). A replica from before the origin refuses to
+// be overwritten or dropped, unless the beginning has superseded it. The member of an abandoned replica:
 //
-//   - To go back to the Stores, all members restart with them. The shards then wait for the command begin.
-//   - To give a Store up, the command adopt lets the member in.
+//   - takes it out of replication, so that it is neither served nor merged;
+//   - withdraws from the placement, which cannot exclude it from single shards, and hands its other shards over as in a drain;
+//   - is not ready, but still votes and forwards requests;
+//   - lets an operator export or discard the replica (operator.go).
+//
+// The member stores nothing about this. After a restart, the next leaseholder's origin tells it again. A cache, which is always in
+// memory, keeps nothing.
 
-// abandonedProblem is the finding's text for the number of a shard.
-const abandonedProblem = "shard %d has begun in memory without the data of this Store"
-
-// checkAbandoned is called before the replica gives way to one with an origin. If that would destroy abandoned data, it keeps the
-// member out of the service, and returns an error. The caller holds sh.mu.
-func (sh *shard) checkAbandoned(origin uint64) error {
-	if sh.s.disk == nil || !sh.epoch.predates(origin) || sh.epoch == sh.givenUp {
-		return nil
-	}
-	if sh.Len() == 0 {
-		sh.givenUp = sh.epoch // the entries that arrive before its next epoch are not abandoned
-		return nil
-	}
-	return sh.s.binding.keepAbandoned(sh.number)
+// history says which earlier replicas the entries of a tenure do not stand for. It passes from each recorded set to the next.
+type history struct {
+	// origin is that of the tenure's epochs.
+	origin uint64
+	// superseded has the epochs up to which the replicas from before the origin have nothing worth keeping. A leaseholder of an
+	// earlier release drops it, after which all of them are kept.
+	superseded []epoch
+	// merged has the members whose replicas the beginning has merged. Only the tenure that begins knows them.
+	merged []*process
 }
 
-// keepAbandoned keeps the member out because its replica of a shard is abandoned, and returns that as an error.
-func (b *binding) keepAbandoned(shard int) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.refusal == nil {
-		b.setForeign(fmt.Sprintf(abandonedProblem, shard),
-			"to go back to the data on disk, stop all members, start them with the Stores that they had before, and follow "+
-				"hearsay doctor; only to give that data up, back up the Store, and run: "+callCommand(b.adoptMethod))
-		b.hasAbandoned = true
-		b.s.wake()
+func historyOf(set *shardedv1.InSyncSet) history {
+	h := history{origin: epochOf(set.Epoch).origin}
+	for i := range set.Superseded {
+		h.superseded = append(h.superseded, epochOf(&set.Superseded[i]))
 	}
-	return fmt.Errorf(abandonedProblem, shard)
+	return h
 }
 
-// isKeepingAbandoned reports whether the member stays out because of abandoned replicas.
-func (b *binding) isKeepingAbandoned() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.hasAbandoned
-}
-
-// giveUpAbandoned lets the service overwrite the present replicas, and the member in.
-func (b *binding) giveUpAbandoned() {
-	for _, sh := range b.s.all {
-		sh.mu.Lock()
-		sh.givenUp = sh.epoch
-		sh.mu.Unlock()
+func (h history) encodeSuperseded() (all []shardedv1.Epoch) {
+	for _, e := range h.superseded {
+		if encoded := e.encode(); encoded != nil {
+			all = append(all, *encoded)
+		}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.hasAbandoned = false
-	b.refusal = nil
-	b.s.wake()
+	return all
 }
 
-// nextOrigin returns the origin of the tenure's epochs. An operator's command accepts the loss of what returns later, and so sets none.
+// supersedes reports whether the replica with an epoch is one from which the shard went on, or an earlier state of that.
+func (h history) supersedes(e epoch) bool {
+	return slices.ContainsFunc(h.superseded, func(last epoch) bool {
+		return e != epoch{} && e.group == last.group && e.origin == last.origin && !last.isBefore(e)
+	})
+}
+
+// nextOrigin returns the origin of the tenure's epochs.
 func (r *quorumRules) nextOrigin() uint64 {
-	if r.mayLackData && !r.mayBeginWithoutData && r.s.disk == nil {
-		return r.fence
+	return min(r.history.origin, r.fence) // a replica of another group can have greater tokens
+}
+
+// originOver returns the origin that a replica with an epoch must check before it gives way, or 0 if it has nothing of its own.
+func (r *quorumRules) originOver(e epoch) uint64 {
+	if r.history.supersedes(e) {
+		return 0
 	}
-	return min(r.origin, r.fence) // a replica of another group can have greater tokens
+	return r.nextOrigin()
+}
+
+// originFor is originOver for a follower.
+func (r *quorumRules) originFor(f *follower) uint64 {
+	hasEqualEntries := f.state.IsEqual && !f.state.IsEmpty // an empty replica must note the origin (shard.refillsFor)
+	if hasEqualEntries || slices.Contains(r.history.merged, f.member.process) {
+		return 0
+	}
+	return r.originOver(epochOf(f.state.Epoch))
+}
+
+// beginHistory notes that the shard begins without its in-sync replicas, and goes on from those with an epoch.
+func (r *quorumRules) beginHistory(latest epoch) {
+	r.history = history{origin: r.fence, superseded: []epoch{latest}}
+	recorded := epochOf(r.recordedSet.Epoch)
+	if r.s.disk != nil && r.wasInMemory() && latest.predates(recorded.origin) {
+		// The service goes back to its disks, and so gives up what a Store has got from memory meanwhile.
+		r.history.superseded = append(r.history.superseded, recorded)
+	}
 }
 
 // latestAbandoned returns the latest epoch among the abandoned replicas that have responded, or zero. Once the replicas in memory
-// are lost, these count for more than what a Store has got from memory just before its member stayed out.
+// are lost, these count for more than what a Store has got from memory just before its member withdrew.
 func (r *quorumRules) latestAbandoned(answered []*follower) (latest epoch) {
 	if !r.wasInMemory() {
 		return epoch{}
 	}
-	origin := epochOf(r.recordedSet.Epoch).origin
+	recorded := historyOf(&r.recordedSet)
 	consider := func(e epoch, isEmpty bool) {
-		if !isEmpty && e.predates(origin) && latest.isBefore(e) {
+		isAbandoned := !isEmpty && e.predates(recorded.origin) && !recorded.supersedes(e)
+		if isAbandoned && latest.isBefore(e) {
 			latest = e
 		}
 	}
@@ -88,4 +110,113 @@ func (r *quorumRules) latestAbandoned(answered []*follower) (latest epoch) {
 		consider(epochOf(f.state.Epoch), f.state.IsEmpty)
 	}
 	return latest
+}
+
+// checkAbandoned is called before the replica gives way to one with an origin. If that would destroy abandoned data, it takes the
+// replica out of replication, and returns an error. The caller holds sh.mu.
+func (sh *shard) checkAbandoned(origin uint64) error {
+	if sh.s.config.Cache || origin == sh.refillsFor || !sh.predates(origin) {
+		return nil
+	}
+	if sh.Len() == 0 {
+		sh.refillsFor = origin
+		return nil
+	}
+	if !sh.isAbandoned.Swap(true) {
+		sh.session = 0
+		sh.hasReplica = false
+		sh.isParked = false
+		sh.wasComplete = false
+		sh.s.wake()
+	}
+	return sh.abandonedError()
+}
+
+// predates reports whether the replica is from before an origin. Without an epoch, it is either from before the quorum, or a part
+// of another replica.
+func (sh *shard) predates(origin uint64) bool {
+	if sh.epoch == (epoch{}) {
+		return origin != 0 && sh.s.binding.isInherited(sh.number)
+	}
+	return sh.epoch.predates(origin)
+}
+
+// abandonedError answers the messages for an abandoned replica.
+func (sh *shard) abandonedError() error {
+	return fmt.Errorf("%s keeps its replica of shard %d, which has gone on without it", sh.s.node.ID(), sh.number)
+}
+
+// hasAbandoned reports whether the member has an abandoned replica. It takes no mutex.
+func (s *Service) hasAbandoned() bool {
+	return slices.ContainsFunc(s.all, func(sh *shard) bool { return sh.isAbandoned.Load() })
+}
+
+// abandonedShards returns the shards of which the member has an abandoned replica, and the number of their keys.
+func (s *Service) abandonedShards() (shards []int, keys int) {
+	for _, sh := range s.all {
+		if sh.isAbandoned.Load() {
+			shards = append(shards, sh.number)
+			sh.mu.Lock()
+			keys += sh.Len() - sh.Tombstones
+			sh.mu.Unlock()
+		}
+	}
+	return shards, keys
+}
+
+// abandonedFinding returns the finding about the member's abandoned replicas, or nil.
+func (s *Service) abandonedFinding() *hearsay.Finding {
+	shards, keys := s.abandonedShards()
+	if len(shards) == 0 {
+		return nil
+	}
+	place := "in its Store"
+	if s.disk == nil {
+		place = "in memory until its process ends"
+	}
+	operands := replicacalls.Operands(s.config.Placement.Name, s.node.ID())
+	return &hearsay.Finding{
+		Kind: kindAbandoned,
+		Problem: fmt.Sprintf("the shards %s have gone on without the replicas of %s, which may have the only copy of confirmed writes; "+
+			"it keeps their %d keys %s, and owns no shards", ranges(shards, maxShardsNamed), s.node.ID(), keys, place),
+		Remedy: "to print these keys, run: hearsay replicas export " + operands +
+			"; to delete them and let the member in, run: hearsay replicas discard " + operands,
+	}
+}
+
+// discardAbandoned drops the abandoned replicas, and returns their number.
+func (s *Service) discardAbandoned(ctx context.Context) (count int64, err error) {
+	shards, _ := s.abandonedShards()
+	for _, number := range shards {
+		isDropped, err := s.all[number].tryDiscard(ctx)
+		if err != nil {
+			return count, err
+		}
+		if isDropped {
+			count++
+		}
+	}
+	return count, s.disk.flush(ctx)
+}
+
+// tryDiscard drops the replica if it is still abandoned.
+func (sh *shard) tryDiscard(ctx context.Context) (isDropped bool, err error) {
+	if err := sh.access.Acquire(ctx, sh.s.node, exclusive); err != nil {
+		return false, err
+	}
+	defer sh.access.Release(exclusive)
+	if !sh.isAbandoned.Load() {
+		return false, nil
+	}
+	if err := sh.setEpoch(epoch{}); err != nil {
+		return false, err
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if sh.tenure != nil { // its followers were compared with the dropped entries
+		sh.tenure.restart()
+	}
+	sh.drop()
+	sh.isAbandoned.Store(false)
+	return true, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // startWithoutStores stops all members of a map on disk, and starts them as a cache. The map must then
@@ -51,17 +51,74 @@ func (r *rollout) findingOfAny(kind string) string {
 	return ""
 }
 
-// pasteAt runs the command at the end of a finding on the host of a member.
-func (r *rollout) pasteAt(n *sim.Node, finding string) {
-	r.t.Helper()
-	_, command, _ := strings.Cut(finding, "hearsay call '")
-	method := hearsay.NewMethod[wire.Empty, wire.Int64Value](strings.TrimSuffix(command, "' '{}'"))
-	for _, to := range r.running() {
-		var err error
-		r.in(n, func() { _, err = method.Call(n.Context(time.Second), n, to.ID(), &wire.Empty{}) })
-		if to == n || !errors.Is(err, hearsay.ErrNoHandler) { // a member in memory has nothing to adopt
-			r.check(err)
-		}
+// The owners of the only shard miss a write, except for the first. One of the stale ones then goes on without it.
+func TestAcceptedLossOverwritesNoReplicaThatReturns(t *testing.T) {
+	for _, kind := range []storeKind{inMemory, batched} {
+		t.Run(string(kind), func(t *testing.T) {
+			d := &deployment{kind: kind, disks: map[string]*simDisk{}}
+			d.cluster = simulate(t, setup{seed: testenv.Seed(1), nodes: 5, copies: 3, shards: 1, prepare: d.openStore})
+			nodes := d.roles("a")
+			keeper, survivor, stale := nodes[0], nodes[1], nodes[2]
+			d.must(http.MethodPut, keeper, "a", "old")
+			d.Split([]*sim.Node{survivor, stale})
+			d.run(30 * time.Second)
+			d.must(http.MethodPut, keeper, "a", "only here")
+
+			d.Heal()
+			d.Split([]*sim.Node{keeper, nodes[3], nodes[4]}, []*sim.Node{stale})
+			d.hosts = []*sim.Node{survivor, d.Add("spare")}
+			d.run(2 * time.Minute)
+			d.paste(d.expectFinding(kindDataMissing, "accept-loss"))
+			d.expectValue(survivor, "a", "old")
+			d.must(http.MethodPut, survivor, "a", "later")
+
+			d.Heal()
+			d.run(2 * time.Minute)
+			if kind != inMemory {
+				keeper.Restart()
+				d.run(30 * time.Second)
+			}
+			d.expectValue(keeper, "a", "later")
+			if kept := string(d.stores[keeper.ID()]["a"]); kept != "only here" {
+				t.Fatalf("the replica that has returned has %q", kept)
+			}
+			if err := hearsay.Ready(keeper); err == nil || !strings.Contains(err.Error(), "hearsay replicas export '' "+keeper.ID()) {
+				t.Errorf("its member's readiness is %v", err)
+			}
+			if found := d.finding(stale, kindAbandoned); found != "" {
+				t.Errorf("a replica without any write of its own is kept: %s", found)
+			}
+
+			for _, n := range nodes {
+				if found := d.finding(n, kindAbandoned); found != "" {
+					d.paste(found)
+				}
+			}
+			d.run(30 * time.Second)
+			d.until(d.isSettled)
+			d.checkCopies()
+			d.expectValue(keeper, "a", "later")
+			if err := hearsay.Ready(keeper); err != nil {
+				t.Errorf("after the discard: %v", err)
+			}
+		})
+	}
+}
+
+func TestAcceptedLossKeepsAStoreFromBeforeTheQuorum(t *testing.T) {
+	testenv.Slow(t)
+	all := disksFromBeforeTheQuorum(t)
+	late := all["n2"]
+	late.store["only here"] = []byte("old")
+	d := deployOn(t, setup{seed: testenv.Seed(1), nodes: 2}, plain, all)
+	d.hosts = append(d.hosts, d.Add("spare"))
+	d.run(2 * time.Minute)
+	d.paste(d.expectFinding(kindDataMissing, "accept-loss"))
+	d.expectAll("old")
+	n := d.Add("n2")
+	d.run(time.Minute)
+	if late.store["only here"] == nil || d.finding(n, kindAbandoned) == "" {
+		t.Errorf("the Store has %q, and the finding is %q", late.store["only here"], d.finding(n, kindAbandoned))
 	}
 }
 
@@ -92,12 +149,12 @@ func TestRollingRestartOntoAbandonedStoresKeepsTheirData(t *testing.T) {
 			forAll(r.hosts, (*sim.Node).Start)
 			r.run(2 * promptly)
 			if found := r.findingOfAny(kindDataMissing); found != "" {
-				r.pasteAt(r.hosts[0], found)
+				r.paste(found)
 			}
 			r.allReady(r.hosts...)
 			r.expectKeys(r.hosts[0])
 			r.run(promptly)
-			if found := r.findingOfAny(kindForeign); found != "" {
+			if found := r.findingOfAny(kindAbandoned); found != "" {
 				t.Errorf("a member still reports: %s", found)
 			}
 		})
@@ -111,8 +168,8 @@ func TestAbandonedStoreHaltsARolloutUntilItIsGivenUp(t *testing.T) {
 	for _, n := range r.hosts[:2] {
 		r.restartWith(n, batched, disks[n.ID()])
 		r.run(30 * time.Second)
-		r.expectError(hearsay.Ready(n), "has begun in memory without the data of this Store")
-		r.pasteAt(n, r.finding(n, kindForeign))
+		r.expectError(hearsay.Ready(n), "have gone on without the replicas of")
+		r.paste(r.finding(n, kindAbandoned))
 		r.readyWithin(promptly, n)
 	}
 	r.restartWith(r.hosts[2], batched, nil) // an empty Store needs no command
@@ -141,7 +198,7 @@ func TestAbandonedStoresCountForMoreThanAStaleCopyFromMemory(t *testing.T) {
 	r.disks = disks
 	forAll(r.hosts, (*sim.Node).Start)
 	r.run(2 * promptly)
-	r.pasteAt(r.hosts[0], r.findingOfAny(kindDataMissing))
+	r.paste(r.findingOfAny(kindDataMissing))
 	r.allReady(r.hosts...)
 	r.expectKeys(r.hosts[0])
 }

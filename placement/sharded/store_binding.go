@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicacalls"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -21,7 +22,6 @@ import (
 //   - A DurableStore of another type does not open (restoreType).
 //   - A DurableStore of another group is foreign. Its replicas would count as stale and be overwritten, so the member stays
 //     out of the service until an operator decides (follow).
-//   - So is one without which the service has begun anew in memory (store_abandoned.go).
 //   - Each group keeps serving, because package placement gives it its own table. Within a group, a member stays out if its
 //     type conflicts with the type that is in use (compareTypes), also while the members with that type are down
 //     (wouldOutdate).
@@ -46,12 +46,8 @@ type binding struct {
 	inherited shardSet
 	// refusal is a lasting reason why the member stays out of the service, or nil.
 	refusal *hearsay.Finding
-	// hasAbandoned is true if that reason is an abandoned replica (store_abandoned.go).
-	hasAbandoned bool
 	// mismatch is set while the member stays out because others have another number of shards.
 	mismatch *hearsay.Finding
-	// adoptMethod is the name of the method with which an operator accepts a foreign Store.
-	adoptMethod string
 }
 
 // admit returns a refusal for a message of another identity. lineage is what the message states, or 0. typeConflict says
@@ -167,7 +163,8 @@ func (b *binding) follow(top *topology) {
 		}
 	default:
 		b.setForeign(fmt.Sprintf("the Store belongs to the quorum %016x, but the member is in %016x", b.lineage, lineage),
-			"start the member with its own Store or an empty one; only if all files of the old quorum are lost, back up the Store, and run: "+callCommand(b.adoptMethod))
+			"start the member with its own Store or an empty one; only if all files of the old quorum are lost, back up the Store, and run: "+
+				"hearsay replicas adopt "+replicacalls.Operands(s.config.Placement.Name))
 	}
 }
 
@@ -208,10 +205,16 @@ func (b *binding) checkOrigin(shard int) {
 	}
 }
 
+// isInherited reports whether the Store had data of a shard before it joined its quorum.
+func (b *binding) isInherited(shard int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.inherited.has(shard)
+}
+
 // setForeign keeps the member out because of its Store. The caller holds mu.
 func (b *binding) setForeign(problem, remedy string) {
 	b.refusal = &hearsay.Finding{Kind: kindForeign, Problem: problem, Remedy: remedy}
-	b.hasAbandoned = false
 }
 
 // refuse keeps the member out of the service, and returns the reason as an error.
@@ -219,7 +222,6 @@ func (b *binding) refuse(f hearsay.Finding) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refusal = &f
-	b.hasAbandoned = false
 	b.s.wake()
 	return errors.New(f.Problem)
 }
@@ -291,32 +293,21 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 	return nil
 }
 
-// handleAdopt registers the method with which an operator binds a foreign Store to the present quorum, or gives up its abandoned
-// replicas. That method responds with 1 if it has done so, and otherwise with 0.
-func (b *binding) handleAdopt() error {
-	name, err := b.s.calls.handleCommand("adopt", func() (int64, error) {
-		if b.isKeepingAbandoned() {
-			b.giveUpAbandoned()
-			return 1, nil
-		}
-		lineage, used := b.s.group.Charter().Lineage, b.s.usedShards()
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		isForeign := b.refusal != nil && b.refusal.Kind == kindForeign
-		if !isForeign || lineage == 0 || lineage == b.lineage {
-			return 0, nil
-		}
-		b.lineage = lineage
-		b.predatesQuorum = true
-		b.inherited = used
-		b.refusal = nil
-		b.s.wake()
-		return 1, nil
-	})
+// tryAdopt binds a foreign Store to the present quorum, at the command of an operator. It reports whether it has done so.
+func (b *binding) tryAdopt() bool {
+	lineage, used := b.s.group.Charter().Lineage, b.s.usedShards()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.adoptMethod = name
-	return err
+	isForeign := b.refusal != nil && b.refusal.Kind == kindForeign
+	if !isForeign || lineage == 0 || lineage == b.lineage {
+		return false
+	}
+	b.lineage = lineage
+	b.predatesQuorum = true
+	b.inherited = used
+	b.refusal = nil
+	b.s.wake()
+	return true
 }
 
 // errUnbound is the result of storeProblem for a healthy Store that belongs to no quorum yet, as just after its first start.

@@ -1,7 +1,6 @@
 package sharded
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -45,19 +44,10 @@ func (g *fixedGroup) Charter() locks.Charter   { return locks.Charter{Group: 1, 
 func (g *fixedGroup) Remaining() time.Duration { return g.remaining }
 
 // idleNode is a node whose time stands still.
-type idleNode struct {
-	hearsay.AnyNode
-	// handlers has the handlers of calls, by the name of their method.
-	handlers map[string]hearsay.Handler
-}
+type idleNode struct{ hearsay.AnyNode }
 
 func (idleNode) ID() string     { return "self" }
 func (idleNode) Now() time.Time { return time.Unix(1e9, 0) }
-
-func (n idleNode) HandleCalls(method hearsay.Signature, handler hearsay.Handler) error {
-	n.handlers[method.Name] = handler
-	return nil
-}
 
 // idleService is a service on a quorum, of which only the binding works.
 type idleService struct {
@@ -72,7 +62,7 @@ type idleService struct {
 func newIdleService(t *testing.T, values valueType, used ...int) idleService {
 	t.Helper()
 	s := &Service{
-		node:     idleNode{handlers: map[string]hearsay.Handler{}},
+		node:     idleNode{},
 		config:   Config{Placement: placement.Config{Name: "words"}},
 		identity: &identity{},
 		isMap:    values != "",
@@ -84,14 +74,9 @@ func newIdleService(t *testing.T, values valueType, used ...int) idleService {
 	idle := idleService{s, t, &fixedGroup{}}
 	s.disk = &durableNotes{s: s}
 	s.group = idle.group
-	s.calls.s = s
 	s.binding.s = s
 	s.binding.valueType = values
 	idle.use(used...)
-	err := s.binding.handleAdopt()
-	if err != nil {
-		t.Fatal(err)
-	}
 	return idle
 }
 
@@ -133,18 +118,6 @@ func (s idleService) restart() idleService {
 		s.t.Fatal(err)
 	}
 	return next
-}
-
-// adopt calls the operator's method, and returns its response.
-func (s idleService) adopt() int64 {
-	s.t.Helper()
-	encoded, err := s.node.(idleNode).handlers["sharded/words/adopt"](context.Background(), nil)
-	var response wire.Int64Value
-	err = errors.Join(err, response.Unmarshal(encoded))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return response.Value
 }
 
 func shardsIn(set shardSet) (numbers []int) {
@@ -280,7 +253,7 @@ func TestBindingKeepsTheStoreOfAnotherQuorumOut(t *testing.T) {
 		s.wantIn()
 		s.join(secondQuorum)
 		s.wantOut(kindForeign, "belongs to the quorum 00000000000000a1, but the member is in 00000000000000b2")
-		s.wantOut(kindForeign, "hearsay call 'sharded/words/adopt'")
+		s.wantOut(kindForeign, "hearsay replicas adopt words")
 		s.wantBound(firstQuorum)
 		s = s.restart()
 	}
@@ -304,7 +277,7 @@ func TestBindingProtectsDataFromBeforeTheQuorum(t *testing.T) {
 			s.wantWoken()
 			s.binding.checkOrigin(1)
 			s.wantOut(kindForeign, "shard 9 has begun without it")
-			if s.adopt() != 0 {
+			if s.binding.tryAdopt() {
 				t.Error("a Store is adopted by its own quorum")
 			}
 			s.wantOut(kindForeign, "shard 9 has begun without it")
@@ -318,7 +291,7 @@ func TestBindingAdoptsOnlyAForeignStore(t *testing.T) {
 	s.use(1, 9)
 	wantNoAdoption := func(situation string) {
 		t.Helper()
-		if s.adopt() != 0 {
+		if s.binding.tryAdopt() {
 			t.Errorf("the Store is adopted %s", situation)
 		}
 		s.wantBound(firstQuorum)
@@ -335,7 +308,7 @@ func TestBindingAdoptsOnlyAForeignStore(t *testing.T) {
 	s.join(0)
 	wantNoAdoption("without a quorum")
 	s.join(secondQuorum)
-	if s.adopt() != 1 {
+	if !s.binding.tryAdopt() {
 		t.Error("a foreign Store is not adopted")
 	}
 	s.wantWoken()

@@ -141,7 +141,7 @@ func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
 		forAll(d.hosts, (*sim.Node).Start)
 		for _, kind := range []string{kindForeign, kindDataMissing} {
 			d.run(30 * time.Second)
-			d.paste(d.expectFinding(kind, "hearsay call"))
+			d.paste(d.expectFinding(kind, "hearsay replicas"))
 		}
 		d.settle()
 		d.expectAll("old")
@@ -156,7 +156,7 @@ func TestStoresOutliveAllFilesOfTheQuorum(t *testing.T) {
 		d.dir = "other"
 		forAll(d.hosts, (*sim.Node).Start)
 		d.run(30 * time.Second)
-		d.expect(http.MethodGet, d.hosts[0], "k0", "", http.StatusServiceUnavailable, "sharded/adopt")
+		d.expect(http.MethodGet, d.hosts[0], "k0", "", http.StatusServiceUnavailable, "replicas adopt")
 		d.paste(d.expectFinding(kindForeign, "belongs to the quorum"))
 		d.run(10 * time.Second)
 		d.paste(d.expectFinding(kindDataMissing, "no record"))

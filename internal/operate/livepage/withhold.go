@@ -21,7 +21,7 @@ const mapKindPrefix = "shard_"
 // keylessKinds are the findings of package sharded that name only shards, members and settings.
 var keylessKinds = []string{
 	"shard_below_copies", "shard_began_without_data", "shard_clock_wrong", "shard_data_missing", "shard_link_missing",
-	"shard_settings_differ", "shard_store_foreign", "shard_too_few_replicas", "shard_waits_for_members",
+	"shard_replica_abandoned", "shard_settings_differ", "shard_store_foreign", "shard_too_few_replicas", "shard_waits_for_members",
 }
 
 // plainProblems describes the other findings of package sharded without their details. Their remedies are fixed texts.

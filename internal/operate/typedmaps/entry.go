@@ -63,8 +63,8 @@ type Entry struct {
 	TTL *string `json:"ttl,omitempty"`
 }
 
-// encodedEntry returns the entry for a record, without a Value.
-func encodedEntry(r mapsv1.Record) Entry {
+// EncodedEntry returns the entry for a record, without a Value.
+func EncodedEntry(r mapsv1.Record) Entry {
 	e := Entry{Key: KeyOf(string(r.Key)), Encoded: notNil(r.Message)}
 	if r.Expires != 0 {
 		e.Expires = new(time.UnixMicro(int64(r.Expires)).UTC().Format(time.RFC3339Nano))

@@ -28,7 +28,7 @@ func exportOf(codec *Codec, records ...mapsv1.Record) string {
 	var b bytes.Buffer
 	w, _ := BeginFile(&b, "links", codec)
 	for _, r := range records {
-		_ = w.Add(encodedEntry(r))
+		_ = w.Add(EncodedEntry(r))
 	}
 	_ = w.End()
 	return b.String()

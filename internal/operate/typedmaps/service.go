@@ -65,7 +65,7 @@ func (s *Service) Get(ctx context.Context, request KeyRequest) (e Entry, err err
 		if len(response.Records) == 0 {
 			return errorf(ErrUnknownKey, "the map %q has no key %.200q", request.Map, request.Bytes())
 		}
-		e = r.codec.withValue(encodedEntry(response.Records[0]))
+		e = r.codec.withValue(EncodedEntry(response.Records[0]))
 		return nil
 	})
 	return e, err
@@ -137,7 +137,7 @@ func (r relay) readPage(ctx context.Context, request PageRequest) (Page, error) 
 			if !bytes.HasPrefix(record.Key, []byte(request.Prefix)) {
 				continue
 			}
-			e := encodedEntry(record)
+			e := EncodedEntry(record)
 			if !request.Encoded {
 				e = r.codec.withValue(e)
 			}

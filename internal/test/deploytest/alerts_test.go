@@ -68,6 +68,7 @@ func TestAlertsFire(t *testing.T) {
 		{"a wrong clock", "HearsayShardsDegraded", lasting("shard_clock_wrong")},
 		{"another type", "HearsayShardsDegraded", lasting("shard_settings_differ")},
 		{"a failed store", "HearsayShardsDegraded", lasting("shard_store_failed")},
+		{"a replica that returns after its loss", "HearsayShardsDegraded", lasting("shard_replica_abandoned")},
 		{"the wrong disk", "HearsayShardsDegraded", lasting("shard_store_foreign")},
 		{"a damaged state", "HearsayClusterStateBehind", lasting("clusterstate-damaged")},
 		{"repeated pauses", "HearsayQuorumLeaseUnstable", []string{lost + "0x9 1x2 2x2 3x4"}},

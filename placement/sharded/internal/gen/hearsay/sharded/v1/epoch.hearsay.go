@@ -16,7 +16,7 @@ type Epoch struct {
 	// The fencing token of the holder, and a number that rises while it has that.
 	Fence  uint64
 	Number uint64
-	// The fencing token with which a holder in memory last began the shard without its data, or 0.
+	// The fencing token with which a holder last began the shard without its data, or 0.
 	Origin uint64
 
 	unknown wire.Unknown

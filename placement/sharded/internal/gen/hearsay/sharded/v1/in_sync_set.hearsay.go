@@ -23,6 +23,8 @@ type InSyncSet struct {
 	// A hash of the holder's Annex.value_type, if it has a DurableStore.
 	StoredType uint64
 	Storage    Storage
+	// The copies up to these epochs may be overwritten, although they are from before the origin of epoch.
+	Superseded []Epoch
 
 	unknown wire.Unknown
 }
@@ -75,6 +77,14 @@ func (m *InSyncSet) GetStorage() Storage {
 	return 0
 }
 
+// GetSuperseded returns Superseded, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetSuperseded() []Epoch {
+	if m != nil {
+		return m.Superseded
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m InSyncSet) String() string {
 	return wire.Text(&m)
@@ -108,6 +118,9 @@ func (m *InSyncSet) Size() int {
 	}
 	if m.Storage != 0 {
 		n += 2 + wire.SizeVarint(uint64(m.Storage))
+	}
+	for i := range m.Superseded {
+		n += 2 + wire.SizeBytes(m.Superseded[i].Size())
 	}
 	return n
 }
@@ -156,6 +169,12 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
 		}
+	}
+	for i := range m.Superseded {
+		b = append(b, 0xb2, 0x01, 0)
+		start := len(b)
+		b = m.Superseded[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -292,6 +311,34 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Storage = 0
 	}
+	// superseded
+	m.Superseded = m.Superseded[:0]
+	for i+2 < len(b) && b[i] == 0xb2 && b[i+1] == 0x01 {
+		start := i
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(56) {
+			return wire.ErrLimit
+		}
+		k := len(m.Superseded)
+		if k == cap(m.Superseded) {
+			m.Superseded = wire.Grow(m.Superseded, b[start:], 0xb2, 56, budget)
+		}
+		m.Superseded = m.Superseded[:k+1]
+		if err := m.Superseded[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -385,6 +432,24 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Storage = Storage(v)
+		case 0xb2:
+			// superseded
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(56) {
+				return wire.ErrLimit
+			}
+			k := len(m.Superseded)
+			if k == cap(m.Superseded) {
+				m.Superseded = wire.Grow(m.Superseded, b[start:], 0xb2, 56, budget)
+			}
+			m.Superseded = m.Superseded[:k+1]
+			if err := m.Superseded[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -423,6 +488,14 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 	if m.Storage != o.Storage {
 		return false
 	}
+	if len(m.Superseded) != len(o.Superseded) {
+		return false
+	}
+	for i := range m.Superseded {
+		if !m.Superseded[i].Equal(&o.Superseded[i]) {
+			return false
+		}
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -449,6 +522,10 @@ func (m *InSyncSet) CopyFrom(o *InSyncSet) {
 	c.IsOriginal = o.IsOriginal
 	c.StoredType = o.StoredType
 	c.Storage = o.Storage
+	c.Superseded = slices.Clone(o.Superseded)
+	for i := range o.Superseded {
+		c.Superseded[i].CopyFrom(&o.Superseded[i])
+	}
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

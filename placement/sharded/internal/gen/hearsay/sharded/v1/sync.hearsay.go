@@ -59,7 +59,8 @@ type Sync struct {
 	IsRepair bool
 	// The keys of a Map that the message would bring, if any replica could read their values.
 	Lost []LostValue
-	// With overwrites or is_dismissal: the holder's Epoch.origin. A copy on disk from before it refuses the message.
+	// With overwrites or is_dismissal: the holder's Epoch.origin, or 0 if the copy has nothing worth keeping. A copy from before it
+	// refuses the message, unless it belongs to a cache.
 	Origin uint64
 
 	unknown wire.Unknown
