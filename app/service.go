@@ -46,7 +46,7 @@ func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 	p.member = member.New(r.Node, r.Admin.ClusterState)
 	handler, err := p.start(&App{AnyNode: r.Node, State: r.Admin.ClusterState, Quorum: r.Quorum})
 	if err == nil && handler != nil {
-		err = p.openServer(ctx, p.member.HoldRequests(handler))
+		err = p.openServer(ctx, p.member.Routes(handler))
 	}
 	if err != nil {
 		// The program may have opened a server already. The node may have failed, and a stop would then run no step.

@@ -41,7 +41,6 @@ var indirectCalls = map[string]indirect{
 	"internal/sim/service.go: message":                         {isForwarded: true},
 	"internal/system/logqueue/queue.go: record.Message":        {isForwarded: true},
 	"placement/settings.go: message":                           {isForwarded: true},
-	"placement/sharded/report.go: problem":                     {isForwarded: true},
 	"transport/internal/mismatch/log.go: cause":                {isForwarded: true},
 
 	"transport/tcp/problems.go: r.message":          {declaredIn: []string{"transport/tcp", "transport/internal/certs"}},

@@ -119,7 +119,7 @@ func (c *Cluster) startMember(n *sim.Node, expect int, start startFunc) (err err
 		own.NoteStarted(nil)
 		return nil
 	}
-	s := &server{node: n, handler: own.HoldRequests(handler)}
+	s := &server{node: n, handler: own.Routes(handler)}
 	c.servers[n.ID()] = s
 	n.Handle(s)
 	own.NoteStarted(s)

@@ -151,8 +151,8 @@ func (c *cluster) start(n *sim.Node) error {
 		return err
 	}
 	config := Config{
-		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Quorum: c.groups[n.ID()]}, Service: "http", Client: n.Client(),
-		Logger: slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
+		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Quorum: c.groups[n.ID()]},
+		Logger:    slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
 	}
 	if c.configure != nil {
 		c.configure(&config)
@@ -188,17 +188,11 @@ func (c *cluster) start(n *sim.Node) error {
 			c.handled(n, r)
 		}
 	})))
-	mux.Handle(Path, s)
-	n.Handle(mux)
+	n.Handle(s.Routes(mux))
 	return nil
 }
 
 func asCache(config *Config) { config.Cache = true }
-
-// roundTripper is a function as an http.RoundTripper.
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func never() bool { return false }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
@@ -54,16 +53,6 @@ type Config struct {
 	Timeout time.Duration
 	// Logger receives warnings and errors. nil means the node's logger.
 	Logger *slog.Logger
-
-	// Service is the name of the service in hearsay.Config.Services with which each member publishes the
-	// address of its HTTP server. Without it, the service is reached only with a [Method].
-	Service string
-	// Client sends the HTTP requests to other members. nil means a client without TLS. A simulated node
-	// needs the result of sim.Node.Client. Its Timeout is time on the clock of the node.
-	Client *http.Client
-	// Scheme is "http", the default, or "https". With "https" on a transport without encryption, the data
-	// of shards also travels by https, to [Path].
-	Scheme string
 	// MaxBody is the maximum size of the body of an HTTP request: 1 to MaxBytes. 0 means MaxBytes.
 	MaxBody int
 }
@@ -90,10 +79,6 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	}
 	c.Timeout = cmp.Or(c.Timeout, times.requestTimeout())
 	c.MaxBody = cmp.Or(c.MaxBody, MaxBytes)
-	c.Scheme = cmp.Or(c.Scheme, "http")
-	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // a custom Client may know other schemes
-		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
-	}
 	if _, isDurable := store.(DurableStore); isDurable {
 		if c.Cache {
 			problems = append(problems, errors.New("Config.Cache is set, but the Store is durable: leave Cache unset, or keep the data in memory"))

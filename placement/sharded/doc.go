@@ -18,11 +18,10 @@
 //	…
 //	service, err := sharded.Start(node, sharded.Config{
 //		Placement: placement.Config{Shards: 1024, Quorum: group},
-//		Service:   "http", // the name of the address in hearsay.Config.Services
 //	}, store)
 //	…
 //	mux.Handle("/notes/{name}", service.Handler(nameOf, notes)) // runs on the key's leaseholder
-//	mux.Handle(sharded.Path, service)                           // for other members that cannot use calls
+//	server := &http.Server{Handler: service.Routes(mux)}        // package app does this for you
 //	…
 //	err = errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
 //
@@ -44,7 +43,7 @@
 //
 // # Testing
 //
-// [Start] also accepts a node from package sim, with sim.Node.Client as Config.Client, and then opens no sockets.
+// [Start] also accepts a node from package sim, and then opens no sockets.
 // Package shardedtest checks the guarantees under random faults.
 //
 // [docs/guides/sharded-map.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-map.md
@@ -71,7 +70,7 @@ package sharded
 //	background.go       the bounds of all work that grows with the data
 //	request_*.go        the way of a request to the leaseholder, and how it runs there
 //	map*.go             Map, which is built on typed requests
-//	http_*.go           Service.Handler and Service.All
+//	http_*.go           Service.Handler and Service.All, and the calls that carry their requests
 //	peer*.go            calls between members, their authentication, missing links, and members that are too old
 //	replicate_*.go      tenures, followers, and the messages that move data
 //	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
@@ -89,4 +88,4 @@ package sharded
 //	semaphore           the semaphore behind all budgets, and behind the access to a shard
 //	transfer            messages that exceed the size of a call
 //	mapfile             the format of an export
-//	bodyprobe           whether middleware has read from an HTTP body
+//	keyhttp             HTTP requests as keyed calls

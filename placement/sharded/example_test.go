@@ -53,20 +53,18 @@ func (n *notes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func nameOf(r *http.Request) string { return r.PathValue("name") }
 
-// serveNotes runs the service on a node until the result is called. client sends the requests to other members, and may
-// be nil.
-func serveNotes(node *hearsay.Node, group *quorum.Group, listener net.Listener, client *http.Client) (func(context.Context) error, error) {
+// serveNotes runs the service on a node until the result is called.
+func serveNotes(node *hearsay.Node, group *quorum.Group, listener net.Listener) (func(context.Context) error, error) {
 	store := &notes{}
 	service, err := sharded.Start(node, sharded.Config{
-		Placement: placement.Config{Shards: 64, Copies: 2, Quorum: group}, Service: "http", Client: client,
+		Placement: placement.Config{Shards: 64, Copies: 2, Quorum: group},
 	}, store)
 	if err != nil {
 		return nil, err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/notes/{name}", service.Handler(nameOf, store))
-	mux.Handle(sharded.Path, service)
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Second}
+	server := &http.Server{Handler: service.Routes(mux), ReadHeaderTimeout: time.Second}
 	go server.Serve(listener) // until Shutdown
 	return func(ctx context.Context) error {
 		return errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.Leave(ctx))
@@ -81,7 +79,6 @@ func Example() {
 	}
 	node, err := hearsay.Start(context.Background(), hearsay.Config{
 		NodeID: "notes-2", Cluster: "notes", Seeds: []string{"127.0.0.1:7946"},
-		Services:  map[string]string{"http": listener.Addr().String()},
 		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	})
 	if err != nil {
@@ -91,7 +88,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	stop, err := serveNotes(node, group, listener, nil)
+	stop, err := serveNotes(node, group, listener)
 	if err != nil {
 		log.Fatal(err)
 	}

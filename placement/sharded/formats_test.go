@@ -3,12 +3,10 @@ package sharded
 import (
 	"bytes"
 	"crypto/ecdh"
-	"crypto/sha256"
 	"encoding/hex"
 	"flag"
 	"fmt"
 	"maps"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -93,17 +91,10 @@ func proofLines(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := sha256.Sum256([]byte("body"))
-	forward := (&shardedv1.Forward{Sender: "n1", PublicKey: sender.publicKey, SentAt: 1, BodySum: sum[:], Operation: &shardedv1.Operation{Key: []byte("key")}}).AppendTo(nil)
-	forwarded := (&shardedv1.Forwarded{Clock: 2}).AppendTo(nil)
-	mac := requestMAC(keys, forward, http.MethodPut, "/keys/key?query=1")
 	return []string{
 		fmt.Sprintln("method for Sync:", syncMethod+keys.instance),
 		fmt.Sprintln("method for KeyCall:", keyMethod+keys.instance),
 		fmt.Sprintf("token of a call: %x\n", keys.token),
-		fmt.Sprintln("path:", Path),
-		fmt.Sprintf("header of a request: %s: %s\n", proofHeader, encodeProof(forward, mac)),
-		fmt.Sprintf("header of its answer: %s: %s\n", proofHeader, encodeProof(forwarded, responseMAC(keys, mac, forwarded, &bufferedResponse{status: http.StatusOK, body: []byte("answer")}))),
 	}
 }
 

@@ -86,17 +86,12 @@ func stopCarts(node hearsay.AnyNode) error {
 	return errors.Join(node.Drain(ctx), node.LeaveAndWait(ctx))
 }
 
-func startCartsHTTP(node hearsay.AnyNode, client *http.Client) (http.Handler, error) {
-	group, err := quorum.Start(node, quorum.Config{Expect: 3})
-	if err != nil {
+func startCartsHTTP(node hearsay.AnyNode) (http.Handler, error) {
+	if _, err := quorum.Start(node, quorum.Config{Expect: 3}); err != nil {
 		return nil, err
 	}
 	store := &cartStore{}
-	service, err := sharded.Start(node, sharded.Config{
-		Placement: placement.Config{Shards: 64, Quorum: group},
-		Service:   "http",
-		Client:    client, // nil for plain HTTP; sim.Node.Client in a simulation
-	}, store)
+	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 64}}, store)
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +106,7 @@ func startCartsHTTP(node hearsay.AnyNode, client *http.Client) (http.Handler, er
 	mux := http.NewServeMux()
 	mux.Handle("POST /carts/{user}", service.Handler(userOf, http.HandlerFunc(add)))
 	mux.Handle("GET /carts/{user}", service.Handler(userOf, http.HandlerFunc(list)))
-	mux.Handle(sharded.Path, service)
-	return mux, nil
+	return service.Routes(mux), nil
 }
 
 func TestCartsSurviveRestartsAndAPartition(t *testing.T) {
@@ -154,7 +148,7 @@ func TestCartsOverHTTP(t *testing.T) {
 	handlers := map[*sim.Node]http.Handler{}
 	shop := &cartShop{t: t}
 	shop.start(3, 1, func(node *sim.Node) (err error) {
-		handlers[node], err = startCartsHTTP(node, node.Client())
+		handlers[node], err = startCartsHTTP(node)
 		node.Handle(handlers[node])
 		return err
 	})
@@ -200,7 +194,7 @@ func (s *cartShop) start(members int, seed uint64, main func(*sim.Node) error) {
 	s.t.Helper()
 	var err error
 	s.Cluster, err = sim.New(sim.Options{Nodes: members, Seed: seed, Main: main, Config: func(int) hearsay.Config {
-		return hearsay.Config{DataDir: "data", Services: map[string]string{"http": ":8080"}}
+		return hearsay.Config{DataDir: "data"}
 	}})
 	s.must(err)
 	s.t.Cleanup(s.Close)

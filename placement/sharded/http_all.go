@@ -2,56 +2,44 @@ package sharded
 
 import (
 	"context"
-	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
-	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyhttp"
 )
+
+// This file takes a request of Service.All to every member, and checks that each shard is in exactly one of their responses.
 
 // allAtOnce is the number of members that Service.All asks at the same time.
 const allAtOnce = 8
 
-// All returns a handler that runs the given one on every member and concatenates the responses in node ID order. Use
-// it for listings, with each member reporting the keys that it holds:
-//
-//	mux.Handle("GET /keys", service.All(handler))
-//
-// The result is accepted only if exactly one member served each shard while the handlers ran. Otherwise the request
-// is retried as in Handler, and eventually fails with 503 or 504. If a handler responds with status 300 or above,
-// only that response is returned.
-//
-// The handler runs concurrently with requests for single keys. It must not write, and may see unconfirmed writes.
-// Range, conditional and encoding headers are removed; to compress the response, wrap the result of All.
-func (s *Service) All(handler http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.web.accept(w, r, func(q *request) *bufferedResponse {
-			q.handler = handler
-			if q.from != fromClient {
-				q.serveAll(r.Context())
-				return q.response
-			}
-			q.try = func(ctx context.Context) error { return q.askAll(ctx) }
-			if problem := s.route(r.Context(), &q.routedRequest); problem != nil {
-				return problem.response()
-			}
-			return q.response
-		})
-	})
+// RouteToAll implements keyhttp.Router.
+func (h *httpCalls) RouteToAll(ctx context.Context, q *keyhttp.Request) *keyhttp.Failure {
+	r := &routedRequest{}
+	r.isWrite = q.Effect() != keyhttp.Reads
+	r.try = func(ctx context.Context, timeout time.Duration) error {
+		return h.askAll(ctx, q, h.s.node.Now().Add(timeout))
+	}
+	return failureOf(h.s.route(ctx, r))
 }
 
-// serveAll runs the handler of All on this member, and notes the shards that the member has served from its start to its end.
-func (q *request) serveAll(ctx context.Context) {
-	before := q.s.serving()
-	q.runHandler(ctx)
-	q.served = newShardSet(len(q.s.all))
-	for shard, t := range q.s.serving() {
+// runPart runs the handler of All on this member, and returns the shards that the member has served from its start to its end.
+func (s *Service) runPart(ctx context.Context, q *keyhttp.Request) (shardSet, error) {
+	before := s.serving()
+	q.Run(ctx)
+	if ctx.Err() != nil { // the handler may have listed only some keys
+		return nil, refusef("the request ended while its handler was running on %s", s.node.ID())
+	}
+	served := newShardSet(len(s.all))
+	for shard, t := range s.serving() {
 		if t.tenure != nil && t == before[shard] {
-			q.served.add(shard)
+			served.add(shard)
 		}
 	}
+	return served, nil
 }
 
 // servingSpan identifies a time in which this member serves a shard without interruption. Equal values at two moments show
@@ -76,38 +64,26 @@ func (s *Service) serving() []servingSpan {
 	return all
 }
 
-// askAll runs the handler of All on all members, and sets the joined response.
-func (q *request) askAll(ctx context.Context) error {
-	s := q.s
+// askAll runs the handler of All on all members, and sets the joined response. The members must answer by end.
+func (h *httpCalls) askAll(ctx context.Context, q *keyhttp.Request, end time.Time) error {
+	s := h.s
 	top := s.topology.Load()
-	members := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
-		_, hasServer := m.Service(s.config.Service)
-		hasDrained := !inside.IsEligible(m.Member.Member) && m.replicas.isEmpty() // so its server may have stopped
-		return !hasServer || hasDrained
-	})
-	// A node that can hold shards runs the handler too. That needs a lease, for which InContact asks the placement.
-	if !s.onlyForwards() {
-		if !s.placement.InContact() {
-			return s.noContact()
-		}
-		at, _ := slices.BinarySearchFunc(members, top.self, func(m *member, id string) int { return strings.Compare(m.ID, id) })
-		members = slices.Insert(members, at, nil) // nil stands for this member
+	// A member that delays its return after a partition forwards requests without a lease.
+	if !top.isReturning && !s.placement.InContact() {
+		return s.noContact()
 	}
-	joined, served := newResponse(), make([]int, len(s.all))
-	joined.status = http.StatusOK
+	members := s.membersForAll(top)
+	join, served := keyhttp.NewJoin(q), make([]int, len(s.all))
 	for group := range slices.Chunk(members, allAtOnce) {
-		parts, err := q.askSome(ctx, group)
+		parts, err := h.askSome(ctx, join, group, end)
 		if err != nil {
 			// inDoubt marks an error as coming from a request that may have run.
 			return inDoubt(err)
 		}
 		for _, part := range parts {
-			if part.response.status >= http.StatusMultipleChoices {
-				q.response = part.response
+			if !join.TryAdd(part.request) {
 				return nil
 			}
-			maps.Copy(joined.header, part.response.header)
-			_, _ = joined.Write(part.response.body) // a response that is too big becomes an error below
 			for shard := range served {
 				if part.served.has(shard) {
 					served[shard]++
@@ -119,51 +95,73 @@ func (q *request) askAll(ctx context.Context) error {
 		return inDoubt(refusef("shard %d was served by %d members, so the response could omit or duplicate keys",
 			shard, served[shard]))
 	}
-	for _, name := range []string{"Content-Length", "Accept-Ranges", "Etag", "Last-Modified"} { // they describe one part
-		delete(joined.header, name)
-	}
-	q.response = joined.complete(q.http.Method)
+	join.Finish()
 	return nil
 }
 
+// membersForAll returns the members that run the handler of All, sorted by ID. nil stands for this member. It leaves out those that
+// have no replica and get none, because they have drained, or a filter excludes them.
+func (s *Service) membersForAll(top *topology) []*member {
+	members := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
+		isOut := !top.eligible[m.ID] && m.replicas.isEmpty()
+		return isOut || !m.runsService()
+	})
+	isOut := !top.eligible[top.self] && s.hasNothing()
+	if isOut || top.isReturning {
+		return members
+	}
+	at, _ := slices.BinarySearchFunc(members, top.self, func(m *member, id string) int { return strings.Compare(m.ID, id) })
+	return slices.Insert(members, at, nil)
+}
+
+// memberPart is one member's share of a request of All.
+type memberPart struct {
+	request *keyhttp.Request
+	// served has the shards that the member has served while its handler ran.
+	served shardSet
+	err    error
+}
+
 // askSome runs the handler of All on some members at the same time. nil stands for this member.
-func (q *request) askSome(ctx context.Context, members []*member) ([]*request, error) {
-	s := q.s
-	parts, done := make([]*request, len(members)), make(chan struct{})
+func (h *httpCalls) askSome(ctx context.Context, join *keyhttp.Join, members []*member, end time.Time) ([]memberPart, error) {
+	s := h.s
+	parts, done := make([]memberPart, len(members)), make(chan struct{})
 	var open atomic.Int32
 	open.Store(int32(len(members)))
-	finish := func() {
+	ask := func(i int) {
+		parts[i].served, parts[i].err = h.askOne(ctx, members[i], parts[i].request, end)
 		if open.Add(-1) == 0 {
 			close(done)
 		}
 	}
 	for i, m := range members {
-		parts[i] = &request{s: q.s, routedRequest: q.routedRequest, http: q.http.Clone(ctx), requestBody: q.requestBody, handler: q.handler}
-		for _, name := range []string{"Accept-Encoding", "Range", "If-None-Match", "If-Modified-Since"} {
-			// Only whole, plain parts can be joined.
-			delete(parts[i].http.Header, name)
-		}
+		parts[i].request = join.NewPart()
 		if m != nil {
-			s.node.Go(func() {
-				defer finish()
-				parts[i].problem = s.links.missingLink(m.ID)
-				if !s.links.isMissing(m.ID) {
-					parts[i].problem = s.peer(m).forward(ctx, nil, parts[i])
-				}
-			})
+			s.node.Go(func() { ask(i) })
 		}
 	}
 	if own := slices.Index(members, nil); own >= 0 {
-		parts[own].serveAll(ctx)
-		finish()
+		ask(own)
 	}
 	if err := s.node.WaitSignal(context.WithoutCancel(ctx), done); err != nil { // the requests end with ctx
 		return nil, err
 	}
 	for _, part := range parts {
-		if part.problem != nil {
-			return nil, part.problem
+		if part.err != nil {
+			return nil, part.err
 		}
 	}
 	return parts, nil
+}
+
+func (h *httpCalls) askOne(ctx context.Context, m *member, q *keyhttp.Request, end time.Time) (shardSet, error) {
+	s := h.s
+	switch {
+	case m == nil:
+		return s.runPart(ctx, q)
+	case s.links.isMissing(m.ID):
+		return nil, s.links.missingLink(m.ID)
+	}
+	op := &shardedv1.Operation{Timeout: uint64(max(end.Sub(s.node.Now()).Microseconds(), 1))}
+	return h.send(ctx, m, &shardedv1.HTTPCall{Operation: op, IsForAll: true}, q)
 }

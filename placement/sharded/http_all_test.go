@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ func TestAllJoinsTheAnswersOfAllMembers(t *testing.T) {
 			fmt.Fprintf(w, "%s:%s%s ", m.ID(), r.URL.RawQuery, body)
 		}
 	})}.run(t, 3, func(t *testing.T, c *servers) {
-		c.add("observer")
+		c.add(gatewayID)
 		c.settle()
 		for _, m := range c.all {
 			for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPost} {
@@ -159,16 +160,16 @@ func listDuring(t *testing.T, seed uint64, fault func(*sim.Cluster, *sim.Node), 
 	)
 	list := func(n *sim.Node, handler http.Handler) {
 		r, _ := http.NewRequestWithContext(n.Context(time.Minute), http.MethodGet, "/all", nil)
-		a := newResponse()
+		a := httptest.NewRecorder()
 		handler.ServeHTTP(a, r)
-		names := strings.Fields(string(a.body))
+		names := strings.Fields(a.Body.String())
 		slices.Sort(names)
 		switch {
 		case !n.Running():
-		case a.status == http.StatusOK && len(names) == keys && len(slices.Compact(names)) == keys:
+		case a.Code == http.StatusOK && len(names) == keys && len(slices.Compact(names)) == keys:
 			listed[n.ID()] = c.Now()
-		case a.status != http.StatusServiceUnavailable || isPlanned:
-			t.Errorf("at %v, %s answers %d: %s", c.Now(), n, a.status, a.body)
+		case a.Code != http.StatusServiceUnavailable || isPlanned:
+			t.Errorf("at %v, %s answers %d: %s", c.Now(), n, a.Code, a.Body)
 		}
 	}
 	c, err := sim.New(sim.Options{
@@ -182,7 +183,7 @@ func listDuring(t *testing.T, seed uint64, fault func(*sim.Cluster, *sim.Node), 
 			if err != nil {
 				return err
 			}
-			s, err := Start(n, Config{Placement: placement.Config{Shards: 16, Copies: 2, Quorum: group}, Service: "http", Client: n.Client()}, data)
+			s, err := Start(n, Config{Placement: placement.Config{Shards: 16, Copies: 2, Quorum: group}}, data)
 			if err != nil {
 				return err
 			}
@@ -198,7 +199,7 @@ func listDuring(t *testing.T, seed uint64, fault func(*sim.Cluster, *sim.Node), 
 					}
 				}
 			})))
-			n.Handle(mux)
+			n.Handle(s.Routes(mux))
 			n.Go(func() {
 				for n.Await(context.Background(), func() bool { return isFilled }) == nil && n.Running() {
 					list(n, mux)
@@ -235,4 +236,29 @@ func listDuring(t *testing.T, seed uint64, fault func(*sim.Cluster, *sim.Node), 
 	check(c.Until(func() bool {
 		return !slices.ContainsFunc(c.Nodes(), func(n *sim.Node) bool { return listed[n.ID()] < end })
 	}, time.Minute))
+}
+
+func TestAllDropsWhatAHandlerHasListedUntilItsTimeout(t *testing.T) {
+	servers{Routes: withAll(func(m *server) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			if fmt.Fprint(w, "some keys"); m.ID() == "n1" {
+				<-r.Context().Done()
+			}
+		}
+	})}.run(t, 2, func(t *testing.T, c *servers) {
+		for _, m := range c.all {
+			if body := c.expect(http.StatusServiceUnavailable, c.send(http.MethodGet, m, "/all", "")); !strings.Contains(body, "running on n1") {
+				t.Errorf("at %s: %q", m.ID(), body)
+			}
+		}
+	})
+}
+
+func TestAllJoinsLargeParts(t *testing.T) {
+	partOf := func(m *server) string { return strings.Repeat(m.ID(), fragmentBytes) }
+	servers{Routes: withAll(func(m *server) http.HandlerFunc { return answering(http.StatusOK, partOf(m)) })}.run(t, 2, func(t *testing.T, c *servers) {
+		if body := c.expect(http.StatusOK, c.send(http.MethodGet, c.all[0], "/all", "")); body != partOf(c.all[0])+partOf(c.all[1]) {
+			t.Errorf("the response has %d bytes", len(body))
+		}
+	})
 }

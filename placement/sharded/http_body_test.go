@@ -3,6 +3,8 @@ package sharded
 import (
 	"bufio"
 	"bytes"
+	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
 	"mime/multipart"
@@ -80,6 +82,17 @@ func bodyCases() []bodyCase {
 		head, _ := io.ReadAll(io.LimitReader(r.Body, 2))
 		r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body))
 	}
+	var packed strings.Builder
+	packer := gzip.NewWriter(&packed)
+	_, _ = io.WriteString(packer, "text")
+	_ = packer.Close()
+	unpack := func(r *http.Request) {
+		if r.Header.Get("Content-Type") == "application/gzip" {
+			r.Body, _ = gzip.NewReader(r.Body)
+			r.ContentLength = -1
+			r.Header.Del("Content-Type")
+		}
+	}
 	const refused = http.StatusInternalServerError
 	return []bodyCase{
 		{"form", formType, form, parse, echoForm, http.StatusOK, "[b c a query]"},
@@ -97,6 +110,7 @@ func bodyCases() []bodyCase {
 		{"wrapped", "text/plain", "text", wrap, echoBody, http.StatusOK, "text"},
 		{"wrapped-and-read-in-part", "text/plain", "text", wrapAndRead, echoBody, refused, "nothing was done"},
 		{"peeked", "text/plain", "text", peek, echoBody, http.StatusOK, "text"},
+		{"unpacked", "application/gzip", packed.String(), unpack, echoBody, http.StatusOK, "text"},
 		{"put-back", "text/plain", "text", putBack, echoBody, http.StatusOK, "text"},
 	}
 }
@@ -147,11 +161,25 @@ func (test bodyCase) check(c *servers, to *server, isHolder bool, how framing) {
 	if expectsContinue {
 		r.Header.Set("Expect", "100-continue")
 	}
-	isUsedUp := test.text == "nothing was done" && !strings.HasSuffix(test.name, "in-part")
-	if c.HTTP2 && !hasLength && isUsedUp {
-		test.status = http.StatusLengthRequired
-	}
 	if got := replyTo(c.client, r); got.status != test.status || !strings.Contains(got.body, test.text) {
 		c.t.Errorf("%s, HTTP/2 %v, at the holder %v, %s: %v", test.name, c.HTTP2, isHolder, how, got)
 	}
+}
+
+// Without the context, the service cannot see how much middleware has read.
+func TestMiddlewareMayReplaceTheContext(t *testing.T) {
+	servers{Around: func(_ *server, next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { next.ServeHTTP(w, r.WithContext(context.Background())) })
+	}}.run(t, 2, func(t *testing.T, c *servers) {
+		for _, m := range c.all {
+			for body, status := range map[string]int{"x": http.StatusOK, "": http.StatusLengthRequired} {
+				r := c.request(http.MethodPost, m, "/keys/a", body, "Content-Type: text/plain")
+				r.ContentLength, r.Body = -1, io.NopCloser(r.Body)
+				c.expect(status, replyTo(c.client, r))
+			}
+		}
+		if text := c.roles("a")[0].store.text("a"); text != "xx" {
+			t.Errorf("the value is %q", text)
+		}
+	})
 }

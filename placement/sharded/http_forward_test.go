@@ -1,14 +1,12 @@
 package sharded
 
 import (
+	"bytes"
 	"compress/gzip"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/cookiejar"
 	"net/netip"
 	"reflect"
 	"strings"
@@ -22,14 +20,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// describeRequest answers with all that a handler sees of a request, except for what belongs to its connection.
+// describeRequest answers with all that a handler sees of a request.
 func describeRequest(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
-	header := r.Header.Clone()
-	for _, name := range []string{"Connection", "Keep-Alive", "Expect", "Content-Length"} {
-		header.Del(name)
-	}
-	fmt.Fprintf(w, "%s %s %s %q %q %v %v %x %v", r.Method, r.Host, r.RequestURI, r.URL.Path, r.PathValue("rest"), header, r.Trailer, sumOfText(body), err)
+	fmt.Fprintf(w, "%s %s %s %s %q %q %v %v %x %v",
+		r.Method, r.Proto, r.Host, r.RequestURI, r.URL.Path, r.PathValue("rest"), r.Header, r.Trailer, sumOfText(body), err)
 	if r.TLS != nil {
 		fmt.Fprint(w, r.TLS.Version, r.TLS.CipherSuite, r.TLS.PeerCertificates[0].Subject, r.TLS.VerifiedChains[0][0].Subject)
 	}
@@ -63,6 +58,41 @@ func withSessionCookie(next http.Handler) http.Handler {
 		w.Header().Add("Set-Cookie", "session=1")
 		next.ServeHTTP(w, r)
 	})
+}
+
+// hookedWriter calls a function before it sends the headers, and one for the body.
+type hookedWriter struct {
+	http.ResponseWriter
+	before func()
+	change func([]byte) []byte
+}
+
+func (w hookedWriter) WriteHeader(status int) {
+	w.before()
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w hookedWriter) Write(b []byte) (int, error) { return w.ResponseWriter.Write(w.change(b)) }
+
+// withLateCookie is like the middleware of sessions, which sets a cookie if the handler has run with its context.
+func withLateCookie(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var isUsed bool
+		setCookie := func() {
+			if isUsed {
+				w.Header().Set("Set-Cookie", "session=2")
+			}
+		}
+		next.ServeHTTP(hookedWriter{w, setCookie, bytes.Clone}, r.WithContext(context.WithValue(r.Context(), sessionKey{}, &isUsed)))
+	})
+}
+
+type sessionKey struct{}
+
+// withSwappedCase changes the body, and does so differently a second time.
+func withSwappedCase(next http.Handler) http.Handler {
+	toggle := func(b []byte) []byte { return bytes.Map(func(r rune) rune { return r ^ ('a' - 'A') }, b) }
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { next.ServeHTTP(hookedWriter{w, func() {}, toggle}, r) })
 }
 
 // answering returns a handler with a fixed answer. The headers have the form "Name: value".
@@ -133,7 +163,15 @@ func forwardingCases() []forwardingCase {
 		{name: "misdirected", handler: answering(http.StatusMisdirectedRequest, "mine")},
 		{name: "cookies", handler: answering(http.StatusOK, "", "Set-Cookie: a=1", "Set-Cookie: b=2")},
 		{name: "cookies-outside", handler: answering(http.StatusOK, "", "Set-Cookie: a=1"), around: withSessionCookie},
+		{name: "cookies-on-the-way-out", handler: answering(http.StatusOK, "text"), around: withLateCookie},
+		{name: "changed-body", handler: answering(http.StatusOK, "text"), around: withSwappedCase},
 		{name: "after-cookies"},
+		{name: "large-headers", headers: []string{"X-Large: " + strings.Repeat("0123456", fragmentBytes/5)}, body: "text",
+			handler: func(w http.ResponseWriter, r *http.Request) {
+				echoBody(w, r)
+				fmt.Fprintf(w, "%x", sumOfText([]byte(r.Header.Get("X-Large"))))
+			}},
+		{name: "large-response-headers", handler: answering(http.StatusOK, "text", "X-Large: "+strings.Repeat("0123456", fragmentBytes/5))},
 		{name: "late-header", handler: func(w http.ResponseWriter, r *http.Request) {
 			answering(http.StatusCreated, "text")(w, r)
 			answering(http.StatusOK, "", "X-Late: 1")(w, r)
@@ -146,7 +184,7 @@ func forwardingCases() []forwardingCase {
 	}
 }
 
-// Each request goes to a server without the package, to the holder, to another member and to an observer.
+// Each request goes to a server without the package, to the holder, to another member and to one that a filter excludes.
 func TestForwardingIsLikeOneMachine(t *testing.T) {
 	var runs atomic.Int32
 	routes := func(mux *http.ServeMux, sharded func(http.Handler) http.Handler) {
@@ -154,7 +192,13 @@ func TestForwardingIsLikeOneMachine(t *testing.T) {
 			if test.handler == nil {
 				test.handler = describeRequest
 			}
-			handler := sharded(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { runs.Add(1); test.handler(w, r) }))
+			handler := sharded(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				runs.Add(1)
+				if isUsed, ok := r.Context().Value(sessionKey{}).(*bool); ok {
+					*isUsed = true
+				}
+				test.handler(w, r)
+			}))
 			if test.around != nil {
 				handler = test.around(handler)
 			}
@@ -167,10 +211,9 @@ func TestForwardingIsLikeOneMachine(t *testing.T) {
 				return m.service.Handler(func(*http.Request) string { return "a" }, h)
 			})
 		}
-		c.Change = func(_ *server, config *Config) { config.Client.Jar, _ = cookiejar.New(nil) }
 		t.Run(name, func(t *testing.T) {
 			c.run(t, 2, func(t *testing.T, c *servers) {
-				c.add("observer")
+				c.add(gatewayID)
 				c.settle()
 				listener, mux := testnode.Listener(t), http.NewServeMux()
 				routes(mux, func(h http.Handler) http.Handler { return h })
@@ -183,7 +226,7 @@ func TestForwardingIsLikeOneMachine(t *testing.T) {
 					if want.status == 0 {
 						t.Fatalf("%s: %v", test.name, want)
 					}
-					for i, role := range []string{"the holder", "another member", "an observer"} {
+					for i, role := range []string{"the holder", "another member", "the gateway"} {
 						runs.Store(0)
 						if got := test.send(c, c.roles("a")[i]); !reflect.DeepEqual(got, want) || runs.Load() != 1 {
 							t.Errorf("%s at %s, after %d runs:\n got %v\nwant %v", test.name, role, runs.Load(), got, want)
@@ -217,9 +260,7 @@ func TestKeyCanComeFromTheConnectionOfTheClient(t *testing.T) {
 		for path, keyOf := range keys {
 			handler := m.service.Handler(keyOf, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, keyOf(r), " at ", m.ID()) }))
 			mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-				if r.Header[proofHeader] == nil {
-					w.Header().Set("Key", keyOf(r))
-				}
+				w.Header().Add("Key", keyOf(r))
 				handler.ServeHTTP(w, r)
 			})
 		}
@@ -239,14 +280,16 @@ func TestKeyCanComeFromTheConnectionOfTheClient(t *testing.T) {
 }
 
 func TestHandlerCanPassItsHeadersOn(t *testing.T) {
+	var client *http.Client
 	servers{Routes: func(m *server, mux *http.ServeMux) {
 		mux.Handle("/alias/{key}", m.service.Handler(keyInPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			next, _ := http.NewRequestWithContext(r.Context(), http.MethodGet, "http://"+m.address.String()+"/keys/b", nil)
 			next.Header = r.Header.Clone()
-			reply := replyTo(&http.Client{Transport: m.service.client.transport}, next)
-			answering(reply.status, reply.body, forwardedHeader+": x", proofHeader+": x")(w, r)
+			reply := replyTo(client, next)
+			answering(reply.status, reply.body)(w, r)
 		})))
 	}}.run(t, 2, func(t *testing.T, c *servers) {
+		client = c.client
 		c.expect(http.StatusOK, c.send(http.MethodPut, c.all[0], "/keys/b", "x"))
 		for _, m := range c.all {
 			if reply := c.send(http.MethodGet, m, "/alias/a", ""); reply.body != "x" || strings.Contains(reply.String(), "Hearsay") {
@@ -256,66 +299,7 @@ func TestHandlerCanPassItsHeadersOn(t *testing.T) {
 	})
 }
 
-// An http.Transport repeats such a request by itself if a connection that it has used before ends without an answer.
-func TestPostWithIdempotencyKeyIsSentOnce(t *testing.T) {
-	var arrived atomic.Int32
-	servers{Around: func(_ *server, next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Header[proofHeader] != nil && r.Method == http.MethodPost && arrived.Add(1) == 1 {
-				next.ServeHTTP(newResponse(), r)
-				panic(http.ErrAbortHandler)
-			}
-			next.ServeHTTP(w, r)
-		})
-	}}.run(t, 2, func(t *testing.T, c *servers) {
-		other := c.roles("a")[1]
-		for _, header := range []string{"Idempotency-Key: 1", "X-Idempotency-Key: 1", "X-Other: 1"} {
-			for _, body := range []string{"", "x"} {
-				c.expect(http.StatusOK, c.send(http.MethodPut, other, "/keys/a", "-"))
-				arrived.Store(0)
-				c.expect(http.StatusGatewayTimeout, c.send(http.MethodPost, other, "/keys/a", body, header))
-				if text := c.roles("a")[0].store.text("a"); text != "-"+body || arrived.Load() != 1 {
-					t.Errorf("with %s, the value is %q after %d requests", header, text, arrived.Load())
-				}
-			}
-		}
-	})
-}
-
-// staleConn is a connection that refuses one write.
-type staleConn struct {
-	net.Conn
-	isStale *atomic.Bool
-}
-
-func (c staleConn) Write(b []byte) (int, error) {
-	if c.isStale.Swap(false) {
-		return 0, errors.New("broken pipe")
-	}
-	return c.Conn.Write(b)
-}
-
-func TestPostThatWasNotSentTakesAnotherConnection(t *testing.T) {
-	var isStale atomic.Bool
-	servers{Change: func(_ *server, config *Config) {
-		plain := config.Client.Transport.(*http.Transport)
-		dial := plain.DialContext
-		plain.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dial(ctx, network, address)
-			return staleConn{conn, &isStale}, err
-		}
-	}}.run(t, 2, func(t *testing.T, c *servers) {
-		roles := c.roles("a")
-		c.expect(http.StatusOK, c.send(http.MethodPost, roles[1], "/keys/a", "x"))
-		isStale.Store(true)
-		c.expect(http.StatusOK, c.send(http.MethodPost, roles[1], "/keys/a", "y"))
-		if text := roles[0].store.text("a"); text != "xy" {
-			t.Errorf("the value is %q", text)
-		}
-	})
-}
-
-func TestHandlerThatPanicsRunsOnce(t *testing.T) {
+func TestHandlerThatPanicsRunsOnceAndLeavesItsKey(t *testing.T) {
 	var runs atomic.Int32
 	servers{Copies: 2, Routes: func(m *server, mux *http.ServeMux) {
 		mux.Handle("/panic/{key}", m.service.Handler(keyInPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -325,31 +309,17 @@ func TestHandlerThatPanicsRunsOnce(t *testing.T) {
 		})))
 		mux.Handle("/all", m.service.All(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("secret") })))
 	}}.run(t, 2, func(t *testing.T, c *servers) {
+		c.expect(http.StatusOK, c.send(http.MethodPut, c.all[0], "/keys/a", "before"))
 		for _, m := range c.all {
-			for _, method := range []string{http.MethodPut, http.MethodPost, http.MethodGet} {
+			for _, method := range []string{http.MethodPut, http.MethodPost, http.MethodDelete, http.MethodGet} {
 				runs.Store(0)
 				body := c.expect(http.StatusInternalServerError, c.send(method, m, "/panic/a", m.ID()))
-				if runs.Load() != 1 || strings.Contains(body, "secret") || strings.Contains(body, m.ID()+m.ID()) {
+				if runs.Load() != 1 || strings.Contains(body, "secret") || strings.Contains(body, "before") {
 					t.Errorf("%s at %s: %q after %d runs", method, m.ID(), body, runs.Load())
 				}
-			}
-			if text := c.roles("a")[1].store.text("a"); text != m.ID()+m.ID() {
-				t.Errorf("the copy has %q", text)
+				c.expectOnAll("a", "before")
 			}
 			c.expect(http.StatusInternalServerError, c.send(http.MethodGet, m, "/all", ""))
-		}
-	})
-}
-
-// The kernel of a frozen holder still accepts connections, but their TLS handshake never ends.
-func TestRequestLeavesAFrozenHolder(t *testing.T) {
-	servers{Copies: 2, TLS: true}.run(t, 3, func(t *testing.T, c *servers) {
-		roles := c.roles("a")
-		c.expect(http.StatusOK, c.send(http.MethodPost, roles[0], "/keys/a", "x"))
-		c.crash(roles[0])
-		c.expect(http.StatusOK, c.send(http.MethodPost, roles[2], "/keys/a", "y"))
-		if body := c.expect(http.StatusOK, c.send(http.MethodGet, roles[2], "/keys/a", "")); body != "xy" {
-			t.Errorf("the value is %q", body)
 		}
 	})
 }
@@ -386,21 +356,15 @@ func (n shiftedNode) Now() time.Time {
 }
 
 func TestForwardingNeedsNoEqualClocks(t *testing.T) {
-	for _, scheme := range []string{"http", "https"} { // with the second, the copies also travel by HTTP
-		shift := 5 * time.Hour
-		c := simulate(t, setup{
-			seed: testenv.Seed(1), nodes: 3, copies: 2,
-			node:      func(n *sim.Node) hearsay.AnyNode { return shiftedNode{n, &shift} },
-			configure: func(config *Config) { config.Scheme = scheme },
-		})
-		for _, shift = range []time.Duration{shift, -shift} {
-			for _, n := range c.roles("a") {
-				c.must(http.MethodPost, n, "a", "x")
-			}
+	shift := 5 * time.Hour
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2, node: func(n *sim.Node) hearsay.AnyNode { return shiftedNode{n, &shift} }})
+	for _, shift = range []time.Duration{shift, -shift} {
+		for _, n := range c.roles("a") {
+			c.must(http.MethodPost, n, "a", "x")
 		}
-		if text := c.must(http.MethodGet, c.member("a", false), "a", ""); text != "xxxxxx" {
-			t.Errorf("with %s, the value is %q", scheme, text)
-		}
-		c.checkCopies()
 	}
+	if text := c.must(http.MethodGet, c.member("a", false), "a", ""); text != "xxxxxx" {
+		t.Errorf("the value is %q", text)
+	}
+	c.checkCopies()
 }

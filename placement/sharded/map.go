@@ -62,8 +62,8 @@ func StartMap[T any, P hearsay.Message[T]](
 func startMap[T any](
 	values decoding.Codec[T], node hearsay.AnyNode, config Config, store Store, updates []AnyUpdate[T],
 ) (*Map[T], error) {
-	if err := checkMapConfig(node, config); err != nil {
-		return nil, fmt.Errorf("sharded: %w", err)
+	if config.Lifetime != nil {
+		return nil, errors.New("sharded: a Map has an expiry for each key: leave Config.Lifetime unset, and pass a ttl to Put")
 	}
 	config.Placement.Shards = cmp.Or(config.Placement.Shards, defaultMapShards)
 	config.Timeout = cmp.Or(config.Timeout,
@@ -90,18 +90,6 @@ func startMap[T any](
 		return nil, fmt.Errorf("sharded: %w", errortext.Cause(err))
 	}
 	return m, nil
-}
-
-func checkMapConfig(node hearsay.AnyNode, config Config) error {
-	switch {
-	case node.Observer():
-		return errors.New("an observer cannot use a Map: start the node as a member, and exclude it with Placement.Filter if it should store nothing")
-	case config.Lifetime != nil:
-		return errors.New("a Map has an expiry for each key: leave Config.Lifetime unset, and pass a ttl to Put")
-	case config.Service != "":
-		return errors.New("a Map uses calls and no HTTP server: leave Config.Service unset")
-	}
-	return nil
 }
 
 // Shards returns the placement of the map.

@@ -70,7 +70,6 @@ func TestMapRefusesBadInput(t *testing.T) {
 		return err
 	}
 	keep := func(*Config) {}
-	wantErrorText(t, start(func(c *Config) { c.Service = "http" }, nil), "Config.Service")
 	wantErrorText(t, start(func(c *Config) { c.Lifetime = func(string, []byte) time.Duration { return 0 } }, nil), "ttl")
 	wantErrorText(t, start(func(c *Config) { c.Placement.Name = "" }, nil), "own Placement.Name")
 	wantErrorText(t, start(keep, nil, appendWord, appendWord), "rename one")

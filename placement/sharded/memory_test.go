@@ -114,7 +114,7 @@ func startHeapMember(t *testing.T, id string, shards int, seeds ...string) *heap
 	}
 	m := &heapMember{address: listener.Addr().String()}
 	m.node, err = hearsay.Start(t.Context(), hearsay.Config{
-		NodeID: id, Cluster: "memory", Seeds: seeds, Services: map[string]string{"http": m.address}, PauseTolerance: 100 * time.Second,
+		NodeID: id, Cluster: "memory", Seeds: seeds, PauseTolerance: 100 * time.Second,
 		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	})
 	if err != nil {
@@ -125,7 +125,7 @@ func startHeapMember(t *testing.T, id string, shards int, seeds ...string) *heap
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := sharded.Config{Placement: placement.Config{Shards: shards, Copies: 2, Quorum: group}, Service: "http", Timeout: testenv.Hung}
+	config := sharded.Config{Placement: placement.Config{Shards: shards, Copies: 2, Quorum: group}, Timeout: testenv.Hung}
 	m.service, err = sharded.Start(m.node, config, m)
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func startHeapMember(t *testing.T, id string, shards int, seeds ...string) *heap
 		_, _ = io.ReadFull(r.Body, text) // it is in memory
 		_ = m.Load(nameOf(r), text)
 	})))
-	go http.Serve(listener, routes) // until the listener closes
+	go http.Serve(listener, m.service.Routes(routes)) // until the listener closes
 	return m
 }
 

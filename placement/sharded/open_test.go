@@ -39,7 +39,7 @@ func startNotes(t *testing.T, network *memnet.Network, id string, seeds ...strin
 	address := listener.Addr().String()
 	m := &notesMember{url: "http://" + address, client: &http.Client{Transport: &http.Transport{DialContext: network.DialContext}}}
 	m.Node, err = hearsay.Start(t.Context(), hearsay.Config{
-		NodeID: id, Cluster: "notes", Seeds: seeds, Services: map[string]string{"http": address},
+		NodeID: id, Cluster: "notes", Seeds: seeds,
 		Transport: udp.Config{Conn: conn, Insecure: true},
 	})
 	if err != nil {
@@ -53,7 +53,7 @@ func startNotes(t *testing.T, network *memnet.Network, id string, seeds ...strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.stop, err = serveNotes(m.Node, group, listener, m.client); err != nil {
+	if m.stop, err = serveNotes(m.Node, group, listener); err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -55,42 +55,39 @@ func (c *servers) useQUIC() {
 	}
 }
 
-func TestDataIsAsSecretAsTheBetterChannel(t *testing.T) {
-	testenv.Slow(t)
-	const secret = "the value of a key"
-	withKeys := func(plaintext udp.Plaintext) func(*servers) { return func(c *servers) { c.useUDPKeys(plaintext) } }
+// The members serve plain HTTP, and are told nothing about encryption.
+func TestRequestsAndDataAreAsSecretAsTheTransport(t *testing.T) {
+	const secret, credential = "the value of a key", "Bearer the token of a user"
 	for name, test := range map[string]struct {
-		use                          func(*servers)
-		hasTLS, isVisible, needsPath bool
+		use       func(*servers)
+		isVisible bool
 	}{
-		"plaintext":                      {use: func(*servers) {}, isVisible: true},
-		"plaintext and https":            {use: func(*servers) {}, hasTLS: true, needsPath: true},
-		"keys":                           {use: withKeys(udp.PlaintextRefuse)},
-		"keys and https":                 {use: withKeys(udp.PlaintextRefuse), hasTLS: true},
-		"keys not yet in use, and https": {use: withKeys(udp.PlaintextSend), hasTLS: true, needsPath: true},
-		"QUIC":                           {use: (*servers).useQUIC},
-		"QUIC and https":                 {use: (*servers).useQUIC, hasTLS: true},
+		"plaintext": {use: func(*servers) {}, isVisible: true},
+		"keys":      {use: func(c *servers) { c.useUDPKeys(udp.PlaintextRefuse) }},
+		"QUIC":      {use: (*servers).useQUIC},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testenv.Virtual(t, func(t *testing.T) {
-				var isVisible atomic.Bool
-				c := &servers{Copies: 2, TLS: test.hasTLS, OnDatagram: func(payload []byte) {
-					if bytes.Contains(payload, []byte(secret)) {
-						isVisible.Store(true)
-					}
+				var hasSecret, hasCredential atomic.Bool
+				c := &servers{Copies: 2, OnDatagram: func(payload []byte) {
+					hasSecret.CompareAndSwap(false, bytes.Contains(payload, []byte(secret)))
+					hasCredential.CompareAndSwap(false, bytes.Contains(payload, []byte(credential)))
 				}}
 				c.begin(t)
 				test.use(c)
 				c.expect(http.StatusOK, c.send(http.MethodPut, c.add("n0"), "/keys/moved", secret))
 				c.add("n1")
 				c.settle()
-				c.expect(http.StatusOK, c.send(http.MethodPut, c.roles("copied")[1], "/keys/copied", secret))
+				c.expect(http.StatusOK, c.send(http.MethodPut, c.roles("copied")[1], "/keys/copied", secret, "Authorization: "+credential))
 				c.check(c.all[0].Drain(testenv.Context(t)))
 				if data := c.all[1].store; data.text("moved") != secret || data.text("copied") != secret {
 					t.Errorf("the second member has only %q", data.keys())
 				}
-				if pushes := c.all[0].pushes.Load() + c.all[1].pushes.Load(); isVisible.Load() != test.isVisible || pushes > 0 != test.needsPath {
-					t.Errorf("the value is in a datagram: %v, and %d requests went to Path", isVisible.Load(), pushes)
+				if hasSecret.Load() != test.isVisible || hasCredential.Load() != test.isVisible {
+					t.Errorf("the value is in a datagram: %v, and the header: %v", hasSecret.Load(), hasCredential.Load())
+				}
+				if served := c.all[0].served.Load() + c.all[1].served.Load(); served != 2 {
+					t.Errorf("the HTTP servers have got %d requests, but the client has sent 2", served)
 				}
 			})
 		})
@@ -107,7 +104,13 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 			call := shardedv1.KeyCall{
 				Token: token, Method: "texts/append", Request: textOf("x").AppendTo(nil), Operation: &shardedv1.Operation{Key: []byte("a"), Timeout: 1e6},
 			}
-			return map[string][]byte{syncMethod + keys.instance: (&shardedv1.Piece{Token: token}).AppendTo(nil), keyMethod + keys.instance: call.AppendTo(nil)}
+			head := shardedv1.RequestHead{Method: []byte(http.MethodGet), URI: []byte("/keys/a")}
+			request := shardedv1.HTTPCall{Token: token, Operation: call.Operation, Request: &shardedv1.Payload{Head: head.AppendTo(nil)}}
+			return map[string][]byte{
+				syncMethod + keys.instance: (&shardedv1.Piece{Token: token}).AppendTo(nil),
+				keyMethod + keys.instance:  call.AppendTo(nil),
+				httpMethod + keys.instance: request.AppendTo(nil),
+			}
 		}
 		post := func(path string, body map[string]any) *httptest.ResponseRecorder {
 			encoded, _ := json.Marshal(body)
@@ -129,7 +132,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 			}
 		}
 		// Another library on the node can call the methods, but lacks the token.
-		for _, token := range [][]byte{nil, make([]byte, secretBytes), keys.mac[:secretBytes], keys.token} {
+		for _, token := range [][]byte{nil, make([]byte, secretBytes), keys.token[1:], keys.token} {
 			for method, request := range requests(token) {
 				answers, err := from.Call(t.Context(), method, request, to.ID())
 				isRefused := errors.As(err, new(*hearsay.HandlerError)) || bytes.Contains(answers[0].Response, []byte(errUnproven.Error()))
@@ -144,7 +147,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 	})
 }
 
-// Whoever knows the salt can pass on requests, with any client address.
+// The token of each call derives from the salt.
 func TestStatusPagesKeepTheSalt(t *testing.T) {
 	servers{}.run(t, 2, func(t *testing.T, c *servers) {
 		for _, handler := range []func(*hearsay.Node) http.Handler{status.JSON, status.Metrics} {
@@ -201,7 +204,7 @@ func TestMessagesOfEachSizeCrossThePieces(t *testing.T) {
 	exchange := func(m *shardedv1.Sync) (reply *shardedv1.SyncReply) {
 		var err error
 		m.Shard = uint32(sh.number)
-		if c.in(roles[0], func() { reply, err = from.peer(other).sync(context.Background(), m) }); err != nil {
+		if c.in(roles[0], func() { reply, err = from.calls.sendSync(context.Background(), other, m) }); err != nil {
 			t.Fatal(err)
 		}
 		return reply
@@ -220,7 +223,7 @@ func TestMessagesOfEachSizeCrossThePieces(t *testing.T) {
 	}
 }
 
-// FuzzReceive gives any bytes to each function that receives a message, with and without a valid proof. A panic ends the simulation.
+// FuzzReceive gives any bytes to each function that receives a message, with and without a valid token. A panic ends the simulation.
 func FuzzReceive(f *testing.F) {
 	entries := []shardedv1.ShardEntry{{Key: []byte("a"), Data: []byte("x"), Fence: 1, Time: 1}, {Key: []byte("a"), IsDeleted: true, Fence: 1 << 63}}
 	operation := &shardedv1.Operation{Key: []byte("a"), ID: 1, IsRelay: true, IsRepeat: true, Timeout: 1<<64 - 1}
@@ -230,7 +233,11 @@ func FuzzReceive(f *testing.F) {
 		&shardedv1.Sync{Shards: 1, Entries: entries, Horizon: 1<<64 - 1, IsDismissal: true, Take: 1<<64 - 1},
 		&shardedv1.Piece{Transfer: 1, Total: 1<<32 - 1, Offset: 1<<32 - 1, IsFetch: true},
 		&shardedv1.KeyCall{Operation: operation, Method: "texts/append", Request: []byte{0xff}},
-		&shardedv1.Forward{Sender: "observer", Operation: operation, Client: &shardedv1.Client{TLSVersion: 1, Certificates: [][]byte{{1}}, VerifiedChain: [][]byte{nil}}},
+		&shardedv1.HTTPCall{Operation: operation, Request: &shardedv1.Payload{Total: 1<<32 - 1, HeadBytes: 1<<32 - 1}},
+		&shardedv1.HTTPCall{Operation: operation, IsForAll: true, Request: &shardedv1.Payload{Total: 1, HeadBytes: 2}},
+		&shardedv1.RequestHead{URI: []byte("/keys/a"), TLS: &shardedv1.ClientTLS{Certificates: [][]byte{{1}}, VerifiedChain: [][]byte{nil}}},
+		&shardedv1.RequestHead{URI: []byte("/keys/a"), Header: &shardedv1.Header{Lengths: []uint32{1}}},
+		&shardedv1.RequestHead{URI: []byte("/keys/a"), Trailer: &shardedv1.Header{Lengths: []uint32{0}, Counts: []uint32{1<<32 - 1}}},
 	} {
 		f.Add(m.AppendTo(nil))
 	}
@@ -251,24 +258,15 @@ func FuzzReceive(f *testing.F) {
 // sendAnything sends some bytes as each kind of message. The errors do not matter.
 func sendAnything(n *sim.Node, from, to *Service, input []byte) {
 	ctx, other := n.Context(time.Minute), from.topology.Load().member(to.node.ID())
-	for _, method := range []string{syncMethod, keyMethod} {
+	for _, method := range []string{syncMethod, keyMethod, httpMethod, pieceMethod} {
 		_, _ = from.calls.call(ctx, other, method, func([]byte) []byte { return input })
-		_, _ = from.calls.call(ctx, other, method, func(token []byte) []byte { // the token is the first field of both
+		_, _ = from.calls.call(ctx, other, method, func(token []byte) []byte { // the token is the first field of each
 			return (&shardedv1.Piece{Token: token}).AppendTo(bytes.Clone(input))
 		})
 	}
 	_, _ = from.calls.sendInFragments(ctx, other, (&shardedv1.Sync{Session: to.all[0].session}).AppendTo(bytes.Clone(input)))
-	_, _ = from.web.sendSync(ctx, other, input)
-	var f shardedv1.Forward
-	_ = f.Unmarshal(input)
-	for _, uri := range []string{"/keys/a", Path} {
-		for _, method := range []string{http.MethodGet, http.MethodPost} {
-			proof := proofOf(from.identity, to, to.identity.salt, f, method, uri, string(input))
-			for _, value := range []string{encodeProof(input, input), strings.TrimPrefix(proof, proofHeader+": ")} {
-				r, _ := http.NewRequestWithContext(ctx, method, "http://"+other.ID+uri, bytes.NewReader(input))
-				r.Header.Set(proofHeader, value)
-				replyTo(n.Client(), r)
-			}
-		}
-	}
+	_, _ = from.calls.call(ctx, other, httpMethod, func(token []byte) []byte {
+		op := &shardedv1.Operation{Key: []byte("a"), Timeout: 1e6}
+		return (&shardedv1.HTTPCall{Token: token, Operation: op, Request: &shardedv1.Payload{Head: input, Body: input}}).AppendTo(nil)
+	})
 }

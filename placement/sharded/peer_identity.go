@@ -4,6 +4,7 @@ import (
 	"crypto/ecdh"
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -16,20 +17,19 @@ import (
 // identity has the secrets with which a service proves who it is.
 //
 // A member publishes a public key and a salt with its placement, so they are as authentic as the gossip. For each
-// direction, two processes derive a key from their shared X25519 secret and the salt of the receiver. Whoever has that key
-// is in the cluster, because only members and observers see the salt: the admin API leaves it out. A key is good for one
-// sender, one receiver and one placement. peer_calls.go and http_proof.go use the keys.
+// direction, two processes derive a token from their shared X25519 secret and the salt of the receiver. Whoever has that token
+// is in the cluster, because only members and observers see the salt: the admin API leaves it out. A token is good for one
+// sender, one receiver and one placement. The calls of peer_calls.go carry it.
 type identity struct {
 	// private lives as long as the service.
 	private   *ecdh.PrivateKey
 	publicKey []byte
-	// salt is random, and never travels by HTTP.
+	// salt is random.
 	salt []byte
 	// store is the random ID of this member's data. A DurableStore keeps it over restarts.
 	store uint64
 	// firstNumber is the random start of Service.newNumber.
 	firstNumber uint64
-	used        usedProofs
 
 	// mu protects incoming.
 	mu sync.Mutex
@@ -39,8 +39,6 @@ type identity struct {
 
 // pairKeys has the secrets of one direction between two processes.
 type pairKeys struct {
-	// mac is the HMAC key for HTTP requests and their responses.
-	mac []byte
 	// token is the secret that each call carries.
 	token []byte
 	// instance is the suffix of the receiver's method names, so that a call cannot reach a later process.
@@ -89,7 +87,7 @@ func (i *identity) derive(other, receiver, salt []byte) (*pairKeys, error) {
 		return nil, err
 	}
 	root := macOf(salt, secret, receiver)
-	return &pairKeys{macOf(root, []byte("http")), macOf(root, []byte("call"))[:secretBytes], instanceOf(receiver)}, nil
+	return &pairKeys{macOf(root, []byte("call"))[:secretBytes], instanceOf(receiver)}, nil
 }
 
 // to returns the keys for messages to a member. There are none for a member that is too old, so nothing is sent to it.
@@ -110,17 +108,16 @@ func (i *identity) to(m *member) (*pairKeys, error) {
 
 var errUnproven = errors.New("the sender has not proven that it belongs to this cluster, or addressed a different process")
 
-// from returns the keys for messages from the process with a public key. matches verifies a message with them. Only keys
-// that pass are cached, so that outsiders cannot fill the cache.
-func (i *identity) from(publicKey []byte, matches func(*pairKeys) bool) (*pairKeys, error) {
+// checkToken returns an error unless a token comes from the process with a public key. Only keys that pass are cached.
+func (i *identity) checkToken(publicKey, token []byte) error {
 	i.mu.Lock()
 	keys, isKnown := i.incoming[string(publicKey)]
 	i.mu.Unlock()
 	if !isKnown {
 		keys, _ = i.derive(publicKey, i.publicKey, i.salt)
 	}
-	if keys == nil || !matches(keys) {
-		return nil, errUnproven
+	if keys == nil || subtle.ConstantTimeCompare(keys.token, token) != 1 {
+		return errUnproven
 	}
 	if !isKnown {
 		i.mu.Lock()
@@ -130,7 +127,7 @@ func (i *identity) from(publicKey []byte, matches func(*pairKeys) bool) (*pairKe
 		}
 		i.incoming[string(publicKey)] = keys
 	}
-	return keys, nil
+	return nil
 }
 
 // macOf returns the HMAC-SHA256 of some parts, each with its length.

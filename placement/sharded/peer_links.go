@@ -1,24 +1,19 @@
 package sharded
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// slowRequest is the time after which an HTTP request without a response makes a member test its link.
-const slowRequest = 400 * time.Millisecond
-
 // links tracks the members to which the direct link is missing: they are alive and others reach them, but this member does
-// not. Requests that need such a link fail at once with a clear error, or are relayed, instead of timing out. Only a call
-// can detect this (methods.ErrNoLink), so a slow or failed HTTP request triggers a test call.
+// not. Requests that need such a link fail at once with a clear error, or are relayed, instead of timing out. A failed call
+// shows that a link is missing (methods.ErrNoLink), and test calls show when it is back.
 type links struct {
 	s *Service
 	// missing has the sorted IDs of those members, or is nil. It is replaced under mu, and read without.
@@ -27,16 +22,6 @@ type links struct {
 	mu sync.Mutex
 	// tested has the IDs of the members for which a goroutine of testLink runs.
 	tested map[string]bool
-	// requests has the HTTP requests to other members that have no response yet, the oldest first.
-	requests []*openRequest
-}
-
-// openRequest is an HTTP request in flight to another member.
-type openRequest struct {
-	to *member
-	// since is when the request began.
-	since  time.Time
-	cancel context.CancelCauseFunc
 }
 
 func (l *links) missingIDs() []string {
@@ -62,7 +47,7 @@ func (l *links) noteMissingLink(id string) {
 	l.testLink(id)
 }
 
-// setLink records the state of the link to a member. If the link is missing, it ends the HTTP requests that use it.
+// setLink records the state of the link to a member.
 func (l *links) setLink(id string, isMissing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,11 +59,6 @@ func (l *links) setLink(id string, isMissing bool) {
 		ids = addSorted(ids, id)
 	}
 	l.missing.Store(&ids)
-	for _, r := range l.requests {
-		if isMissing && r.to.ID == id {
-			r.cancel(l.missingLink(id))
-		}
-	}
 	l.s.wake()
 }
 
@@ -87,7 +67,7 @@ func (l *links) testLink(id string) {
 	s := l.s
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tested[id] || s.node.Observer() {
+	if l.tested[id] {
 		return
 	}
 	if l.tested == nil {
@@ -109,47 +89,4 @@ func (l *links) testLink(id string) {
 		l.mu.Unlock()
 		l.setLink(id, false)
 	})
-}
-
-// testSlowLinks tests the links of the HTTP requests that take long.
-func (l *links) testSlowLinks(now time.Time) {
-	var ids []string
-	l.mu.Lock()
-	for _, r := range l.requests {
-		if now.Sub(r.since) > slowRequest {
-			ids = addSorted(ids, r.to.ID)
-		}
-	}
-	l.mu.Unlock()
-	for _, id := range ids {
-		l.testLink(id)
-	}
-}
-
-// watch returns the context for an HTTP request, which ends when its receiver is gone or has no link. The caller calls end
-// afterwards.
-func (l *links) watch(ctx context.Context, to *member, now time.Time) (_ context.Context, end func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	r := &openRequest{to, now, cancel}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.requests = append(l.requests, r)
-	return ctx, func() {
-		cancel(nil)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		at := slices.Index(l.requests, r)
-		l.requests = slices.Delete(l.requests, at, at+1)
-	}
-}
-
-// endRequests ends the HTTP requests to processes that are gone.
-func (l *links) endRequests(top *topology) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, r := range l.requests {
-		if m, _ := top.view.Get(r.to.ID); !m.Status.Live() || m.Generation != r.to.Generation {
-			r.cancel(fmt.Errorf("%s did not answer, and is %v now", r.to.ID, m.Status))
-		}
-	}
 }

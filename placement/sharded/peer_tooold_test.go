@@ -20,7 +20,7 @@ import (
 // oldPlacement makes a service look too old to the others. The service itself refuses nobody, and tries to take part.
 type oldPlacement struct {
 	inside.Shards
-	hasAdvert bool
+	oldCase
 }
 
 func (p oldPlacement) Publish(encoded []byte, ready, unready []int) {
@@ -28,7 +28,11 @@ func (p oldPlacement) Publish(encoded []byte, ready, unready []int) {
 	if err := a.Unmarshal(encoded); err != nil {
 		panic(err)
 	}
-	a.TellsTime = false
+	if p.usesHTTPS {
+		a.SyncsByCalls = false
+	} else {
+		a.TellsTime = false
+	}
 	if !p.hasAdvert {
 		a = advert{}
 	}
@@ -40,15 +44,17 @@ type oldCase struct {
 	name      string
 	hasAdvert bool
 	configure func(*Config)
+	// usesHTTPS makes it a member of release 0.6 that replicates by HTTPS.
+	usesHTTPS bool
 }
 
 func forOldCases(t *testing.T, test func(*testing.T, oldCase)) {
 	testenv.Slow(t)
 	for _, c := range []oldCase{
-		{"with an advert", true, nil},
-		{"with a short handover", true, func(c *Config) { c.Placement.Handover = 2 * time.Second }},
-		{"without an advert", false, nil},
-		{"replication by HTTP", true, func(c *Config) { c.Scheme = "https" }},
+		{name: "with an advert", hasAdvert: true},
+		{name: "with a short handover", hasAdvert: true, configure: func(c *Config) { c.Placement.Handover = 2 * time.Second }},
+		{name: "without an advert"},
+		{name: "replication by HTTPS", hasAdvert: true, usesHTTPS: true},
 	} {
 		t.Run(c.name, func(t *testing.T) { test(t, c) })
 	}
@@ -61,7 +67,7 @@ func (d *deployment) makeOld(id string, c oldCase) (upgrade func()) {
 	d.started = func(n *sim.Node, s *Service) {
 		if isOld && n.ID() == id {
 			old = s
-			s.placement = oldPlacement{s.placement, c.hasAdvert}
+			s.placement = oldPlacement{s.placement, c}
 			s.check()
 		}
 	}
@@ -85,7 +91,9 @@ func (d *deployment) makeOld(id string, c oldCase) (upgrade func()) {
 func (d *deployment) expectFindings(n *sim.Node, old ...string) {
 	d.t.Helper()
 	var want []hearsay.Finding
-	if len(old) > 0 {
+	if len(old) > 0 && d.services[old[0]].placement.(oldPlacement).usesHTTPS {
+		want = append(want, ofHTTPSMembers(old))
+	} else if len(old) > 0 {
 		want = append(want, diagnosis.OfOldMembers(old))
 	}
 	got, err := n.Findings()
@@ -195,8 +203,8 @@ func TestNobodyIsTooOldAfterAStopOfAll(t *testing.T) {
 	d.Always("no finding", func() error {
 		for _, n := range d.running() {
 			s := d.services[n.ID()]
-			if ids := s.topology.Load().oldMembers(); len(ids) > 0 && s != crashed[n.ID()] {
-				return fmt.Errorf("%v takes %v for too old", n, ids)
+			if old := s.topology.Load().oldMembers(); old != nil && s != crashed[n.ID()] {
+				return fmt.Errorf("%v takes %v for too old", n, old.Nodes)
 			}
 		}
 		return nil

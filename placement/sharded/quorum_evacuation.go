@@ -266,5 +266,5 @@ func (c *replicaCopy) send(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	m.Shard, m.Session, m.HasSet = uint32(c.shard.number), c.session, true
 	ctx, cancel := s.node.WithTimeout(s.ctx, s.config.Timeout)
 	defer cancel()
-	return s.peer(c.to).sync(ctx, m)
+	return s.calls.sendSync(ctx, c.to, m)
 }

@@ -17,8 +17,10 @@ var releasedMessages = []samples.Kind{
 	samples.Of[shardedv1.Piece]("Piece"),
 	samples.Of[shardedv1.KeyCall]("KeyCall"),
 	samples.Of[shardedv1.KeyAnswer]("KeyAnswer"),
-	samples.Of[shardedv1.Forward]("Forward"),
-	samples.Of[shardedv1.Forwarded]("Forwarded"),
+	samples.Of[shardedv1.HTTPCall]("HTTPCall"),
+	samples.Of[shardedv1.HTTPAnswer]("HTTPAnswer"),
+	samples.Of[shardedv1.RequestHead]("RequestHead"),
+	samples.Of[shardedv1.ResponseHead]("ResponseHead"),
 	samples.Of[shardedv1.InSyncSet]("InSyncSet").Stored(),
 	samples.Of[shardedv1.Epoch]("Epoch").Stored(),
 	samples.Of[shardedv1.KeyNote]("KeyNote").Stored(),
@@ -35,7 +37,8 @@ var releasedMessages = []samples.Kind{
 func TestReleasedProtocol(t *testing.T) {
 	samples.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(samples.Names(t, releasedMessages))
-	for _, method := range []string{getMethod, putMethod, createMethod, deleteMethod, scanMethod, updatePrefix, syncMethod, keyMethod, clockMethod} {
+	for _, method := range []string{getMethod, putMethod, createMethod, deleteMethod, scanMethod, updatePrefix,
+		syncMethod, keyMethod, httpMethod, pieceMethod, clockMethod} {
 		names["method "+method] = "served"
 	}
 	names["format of notes with a quorum"] = fmt.Sprint(quorumNoteFormat)

@@ -302,7 +302,7 @@ func (s *Service) offer(to *member, m *shardedv1.Sync) {
 	ctx, cancel := s.node.WithTimeout(context.WithoutCancel(s.ctx), takeTimeout)
 	defer cancel()
 	for {
-		if _, err := s.peer(to).sync(ctx, m); err == nil {
+		if _, err := s.calls.sendSync(ctx, to, m); err == nil {
 			return
 		}
 		if err := s.pause(ctx, 5*retryInterval, nil); err != nil {

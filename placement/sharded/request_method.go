@@ -15,7 +15,7 @@ import (
 )
 
 // This file has typed requests, which a Map also uses. On the calling member, keyCaller turns a call into a keyRequest, and
-// Service.route takes that to the key's leaseholder: directly, or through authenticatedPeer.call and calls.handleKeyCall. There,
+// Service.route takes that to the key's leaseholder: directly, or through keyRequest.send and calls.handleKeyCall. There,
 // runKeyHandler runs the registered keyHandler inside the node's interceptors.
 
 // Method is a typed request for a key. It runs on the member that holds the key, and needs no HTTP server:
@@ -162,10 +162,6 @@ func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]h
 		return nil, methods.NotCalled(method,
 			fmt.Errorf("%w: key, name and request have %d bytes, and the limit is %d", hearsay.ErrTooLarge, size, fragmentBytes))
 	}
-	if c.s.node.Observer() {
-		return nil, methods.NotCalled(method,
-			errors.New("this node is an observer and cannot make calls: use Service.Handler, or start it as a member"))
-	}
 	if ctx.Err() != nil {
 		return nil, methods.NotCalled(method, context.Cause(ctx))
 	}
@@ -223,7 +219,6 @@ type keyRequest struct {
 func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 	k := &keyRequest{s: s, call: call}
 	k.isWrite = !call.IsRead
-	k.isRetryable = true
 	h, _ := s.keyHandler(call.Method)
 	k.isIdempotent = h.isIdempotent
 	k.isCreation = h.isCreation
@@ -239,9 +234,7 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 		k.hasCreated = k.isCreation && !k.hasHandlerError && len(k.response.Response) == 0
 		return k.isIdempotent && !k.hasHandlerError
 	}
-	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
-		return s.peer(to).call(ctx, op, k)
-	}
+	k.forward = k.send
 	return k
 }
 
@@ -309,9 +302,9 @@ func (k *keyRequest) runKeyHandler() {
 	}
 }
 
-// call passes on a typed request, and stores the response in k or returns a refusal.
-func (p peer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
-	s, to := p.s, p.member
+// send passes on a typed request, and stores the response in k or returns a refusal.
+func (k *keyRequest) send(ctx context.Context, to *member, op *shardedv1.Operation) error {
+	s := k.s
 	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
 		k.call.Token = token
 		k.call.Operation = op
@@ -325,12 +318,7 @@ func (p peer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) 
 	if err == nil {
 		return errorOf(k.response.Outcome)
 	}
-	r := refusef("%s: %v", to.ID, err)
-	if errors.Is(err, methods.ErrNoLink) {
-		r = s.links.missingLink(to.ID)
-	}
-	r.mayHaveChanged = !errors.Is(err, hearsay.ErrNotCalled)
-	return r
+	return s.refusalOfCall(to, err)
 }
 
 // handleKeyCall serves a typed request that another member has forwarded.

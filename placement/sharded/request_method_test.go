@@ -52,9 +52,6 @@ func handleTexts(m *server, _ *http.ServeMux) {
 	}
 }
 
-// withoutHTTP is a value for servers.Change.
-func withoutHTTP(_ *server, config *Config) { config.Service, config.Client = "", nil }
-
 // checkCallError checks that an error matches the wanted ones, and none of the others that the documentation names.
 func checkCallError(t *testing.T, err error, want ...error) {
 	t.Helper()
@@ -68,7 +65,7 @@ func checkCallError(t *testing.T, err error, want ...error) {
 }
 
 func TestMethodRunsAtTheHolderWithoutHTTP(t *testing.T) {
-	servers{Copies: 2, Change: withoutHTTP, Routes: handleTexts}.run(t, 3, func(t *testing.T, c *servers) {
+	servers{Copies: 2, Routes: handleTexts}.run(t, 3, func(t *testing.T, c *servers) {
 		for _, key := range []string{"a", "", "\xff/\x00"} {
 			roles, want := c.roles(key), ""
 			for _, m := range roles {
@@ -269,7 +266,7 @@ func TestCallWithoutAMajorityIsNotCalled(t *testing.T) {
 
 func TestServiceCanBeOpenedAgain(t *testing.T) {
 	for _, isCache := range []bool{false, true} {
-		change := func(m *server, config *Config) { withoutHTTP(m, config); config.Cache = isCache }
+		change := func(_ *server, config *Config) { config.Cache = isCache }
 		servers{Copies: 2, Change: change, Routes: handleTexts}.run(t, 3, func(t *testing.T, c *servers) {
 			roles, want := c.roles("a"), ""
 			for _, m := range roles[:2] {
@@ -302,10 +299,7 @@ func TestConcurrentRequestsDuringMoves(t *testing.T) {
 		handleTexts(m, mux)
 		mux.Handle("/all", m.service.All(answering(http.StatusOK, m.ID())))
 	}
-	for name, c := range map[string]servers{"calls": {}, "Path": {TLS: true, HTTP2: true}} {
-		c.Copies, c.Routes = 2, routes
-		t.Run(name, func(t *testing.T) { c.run(t, 3, requestDuringMoves) })
-	}
+	servers{Copies: 2, Routes: routes}.run(t, 3, requestDuringMoves)
 }
 
 // requestDuringMoves appends to some keys by calls and by HTTP, while one member starts and another one drains.

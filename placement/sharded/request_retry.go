@@ -15,6 +15,9 @@ import (
 // every retry for the key, so it only counts once the restored data is used as a source. A replica that instead catches up
 // with a leaseholder gets the real IDs back.
 
+// maxRequestAge is the time that a forwarded request is expected to spend in transit, at most.
+const maxRequestAge = 5 * time.Second
+
 // noteApplied remembers the operation that has given its key a version. The caller holds sh.mu.
 func (sh *shard) noteApplied(op *operation, v keyindex.Version) {
 	if op.id == 0 {

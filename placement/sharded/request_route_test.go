@@ -33,7 +33,7 @@ func TestMemberThatDelaysItsReturnForwards(t *testing.T) {
 	lists := map[string]http.Handler{}
 	for id, s := range c.services {
 		lists[id] = s.All(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "+") }))
-		c.Node(id).Handle(lists[id])
+		s.Routes(lists[id])
 	}
 	c.in(n, func() {
 		if _, err := touch.Call(context.Background(), c.services[n.ID()], "a", &wire.Empty{}); err != nil {

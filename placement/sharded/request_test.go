@@ -13,11 +13,8 @@ import (
 )
 
 // The holder crashes after it has handled a request, and before it can answer.
-func TestOnlyIdempotentRequestsAreRepeated(t *testing.T) {
-	for _, test := range []struct {
-		method          string
-		handled, status int
-	}{{http.MethodPost, 1, http.StatusGatewayTimeout}, {http.MethodPut, 2, http.StatusOK}} {
+func TestWriteThatWasNotReplicatedRunsAgain(t *testing.T) {
+	for _, method := range []string{http.MethodPost, http.MethodPut} {
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2})
 		handled := 0
 		c.handled = func(n *sim.Node, _ *http.Request) {
@@ -25,10 +22,11 @@ func TestOnlyIdempotentRequestsAreRepeated(t *testing.T) {
 				c.At(c.Now(), n.Crash)
 			}
 		}
-		status, body := c.do(test.method, c.member("a", false), "a", "x")
-		if status != test.status || handled != test.handled {
-			t.Errorf("%s: status %d (%s) after %d calls of the handler, want %d after %d", test.method, status, body, handled, test.status, test.handled)
+		other := c.member("a", false)
+		if status, body := c.do(method, other, "a", "x"); status != http.StatusOK || handled != 2 {
+			t.Errorf("%s: status %d (%s) after %d calls of the handler, want 200 after 2", method, status, body, handled)
 		}
+		c.expectValue(other, "a", "x")
 	}
 }
 
@@ -40,7 +38,6 @@ func TestRequestWaitsForNextHolder(t *testing.T) {
 	}
 	holder.Crash()
 	c.run(10 * time.Millisecond)
-	// The crashed member cannot get the request, so even a POST is repeated.
 	if status, body := c.do(http.MethodPost, other, "a", "y"); status != http.StatusOK {
 		t.Error(status, body)
 	}
@@ -53,6 +50,9 @@ func TestSmallerSideOfSplitRefusesRequests(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 1})
 	alone := c.Nodes()[3]
 	c.Split([]*sim.Node{alone, c.client}) // two of five
+	// Until the member has noticed the split, it forwards requests, and cannot know that they are lost.
+	c.expect(http.MethodPut, alone, "a", "x", http.StatusGatewayTimeout, "may or may not")
+	c.until(func() bool { return len(c.services[alone.ID()].topology.Load().others) == 0 })
 	if status, body := c.do(http.MethodPut, alone, "a", "x"); status != http.StatusServiceUnavailable || !strings.Contains(body, "nothing was done") {
 		t.Errorf("status %d: %s", status, body)
 	}

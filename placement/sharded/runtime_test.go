@@ -9,9 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // embeddingNode has only the methods of hearsay.AnyNode.
@@ -32,19 +30,6 @@ func TestWrappedNodeIsRepeatableAndHandsOver(t *testing.T) {
 	if !bytes.Equal(salts[0], salts[1]) {
 		t.Error("two runs with one seed differ")
 	}
-}
-
-func TestWrappedNodeIsKnownToEncrypt(t *testing.T) {
-	encrypted := servers{t: t}
-	encrypted.useUDPKeys(udp.PlaintextRefuse)
-	encrypted.run(t, 1, func(t *testing.T, c *servers) {
-		placed := placement.Config{Name: "wrapped", Shards: 1, Copies: 1, Quorum: c.all[0].group}
-		config := Config{Placement: placed, Service: "http", Scheme: "https", Client: c.client}
-		s, err := Start(embeddingNode{c.all[0].Node}, config, &lockedStore{data: store{}})
-		if c.check(err); !s.syncsByCalls {
-			t.Error("the data avoids an encrypted transport")
-		}
-	})
 }
 
 func TestTimesFollowALongProbeInterval(t *testing.T) {

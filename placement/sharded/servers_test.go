@@ -77,7 +77,7 @@ type servers struct {
 	// Transport returns the transport of a node. The default is UDP without encryption.
 	Transport func(id string, conn net.PacketConn) transport.Opener
 	Change    func(*server, *Config)
-	// Routes adds routes beside /keys/{key} and Path, and Around is the middleware around all.
+	// Routes adds routes beside /keys/{key}, and Around is the middleware around all.
 	Routes func(*server, *http.ServeMux)
 	Around func(*server, http.Handler) http.Handler
 	// OnDatagram is called for each datagram that a node sends.
@@ -101,8 +101,10 @@ type server struct {
 	web     *http.Server
 	// address is that of the HTTP server.
 	address netip.AddrPort
-	// handled counts the runs of the handler for /keys/{key}, and pushes the requests for Path.
-	handled, pushes atomic.Int32
+	// handled counts the runs of the handler for /keys/{key}.
+	handled atomic.Int32
+	// served counts the requests that the HTTP server has got.
+	served atomic.Int32
 }
 
 // run starts some members in a bubble, and calls a test when they have settled.
@@ -157,16 +159,10 @@ func (c *servers) tlsConfig(name string) *tls.Config {
 
 // newClient returns a client that neither unpacks answers nor follows redirects.
 func (c *servers) newClient(name string) *http.Client {
-	plain := c.newTransport(name)
-	plain.DisableCompression = true
-	return &http.Client{Transport: plain}
-}
-
-// newTransport returns a transport with the defaults of package http.
-func (c *servers) newTransport(name string) *http.Transport {
 	plain := &http.Transport{DialContext: testnode.Network(c.t).DialContext, TLSClientConfig: c.tlsConfig(name), ForceAttemptHTTP2: c.HTTP2}
+	plain.DisableCompression = true
 	c.t.Cleanup(plain.CloseIdleConnections)
-	return plain
+	return &http.Client{Transport: plain}
 }
 
 func (c *servers) scheme() string {
@@ -189,7 +185,10 @@ func (c tappedConn) WriteTo(payload []byte, to net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(payload, to)
 }
 
-// add starts a member, or an observer if that is its ID.
+// gatewayID is the ID of a member that only forwards requests, because a filter excludes it.
+const gatewayID = "gateway"
+
+// add starts a member.
 func (c *servers) add(id string) *server {
 	return c.addOn(id, testnode.Socket(c.t), testnode.Listener(c.t))
 }
@@ -201,9 +200,6 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 	node := hearsay.Config{
 		NodeID: id, Cluster: cmp.Or(c.Cluster, "test"), Seed: testnode.Seed(c.t), Transport: udp.Config{Conn: conn, Insecure: true},
 	}
-	if node.Observer = id == "observer"; !node.Observer {
-		node.Services = map[string]string{"http": m.address.String()}
-	}
 	if c.Transport != nil {
 		node.Transport = c.Transport(id, conn)
 	}
@@ -214,15 +210,10 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 	m.Node, err = hearsay.Start(c.t.Context(), node)
 	c.check(err)
 	c.t.Cleanup(func() { _ = m.Close() })
-	config := Config{
-		Placement: placement.Config{Shards: 8, Copies: cmp.Or(c.Copies, 1)},
-		Service:   "http", Scheme: c.scheme(), Client: &http.Client{Transport: c.newTransport("member")},
-	}
-	if !node.Observer {
-		m.group, err = quorum.Start(m.Node, quorum.Config{Expect: 1})
-		c.check(err)
-		config.Placement.Quorum = m.group
-	}
+	m.group, err = quorum.Start(m.Node, quorum.Config{Expect: 1})
+	c.check(err)
+	withoutGateway := placement.Filter{Name: "no gateway", Accept: func(m placement.Candidate) bool { return m.ID != gatewayID }}
+	config := Config{Placement: placement.Config{Shards: 8, Copies: cmp.Or(c.Copies, 1), Quorum: m.group, Filter: withoutGateway}}
 	if c.Change != nil {
 		c.Change(m, &config)
 	}
@@ -232,10 +223,6 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 		m.handled.Add(1)
 		m.store.ServeHTTP(w, r)
 	})))
-	m.mux.HandleFunc(Path, func(w http.ResponseWriter, r *http.Request) {
-		m.pushes.Add(1)
-		m.service.ServeHTTP(w, r)
-	})
 	if c.Routes != nil {
 		c.Routes(m, m.mux)
 	}
@@ -243,7 +230,11 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 	if c.Around != nil {
 		handler = c.Around(m, handler)
 	}
-	m.web = c.serve(listener, handler)
+	routes := m.service.Routes(handler)
+	m.web = c.serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m.served.Add(1)
+		routes.ServeHTTP(w, r)
+	}))
 	c.all = append(c.all, m)
 	return m
 }
@@ -277,11 +268,14 @@ func (c *servers) crash(m *server) net.Listener {
 // settle waits until all nodes have the same members, and each shard is served and has its copies.
 func (c *servers) settle() {
 	c.t.Helper()
-	members := slices.DeleteFunc(slices.Clone(c.all), (*server).Observer)
+	members := slices.DeleteFunc(slices.Clone(c.all), func(m *server) bool { return m.ID() == gatewayID })
 	isSettled := func() bool {
 		served := 0
 		for _, m := range c.all {
 			if table := m.service.shards.Table(); len(table.Members()) != len(members) || !table.Settled() {
+				return false
+			}
+			if len(m.service.topology.Load().others) != len(c.all)-1 {
 				return false
 			}
 			for shard, part := range m.service.serving() {
@@ -364,10 +358,12 @@ func (c *servers) expect(status int, r webReply) string {
 	return r.body
 }
 
-// intercept returns a value for servers.Change that passes the requests between members through a function.
-func intercept(between func(r *http.Request, next http.RoundTripper) (*http.Response, error)) func(*server, *Config) {
-	return func(_ *server, config *Config) {
-		next := config.Client.Transport
-		config.Client.Transport = roundTripper(func(r *http.Request) (*http.Response, error) { return between(r, next) })
+// expectOnAll checks the value of a key in the Store of each member.
+func (c *servers) expectOnAll(key, want string) {
+	c.t.Helper()
+	for _, m := range c.all {
+		if text := m.store.text(key); text != want {
+			c.t.Errorf("%s has the value %q, want %q", m.ID(), text, want)
+		}
 	}
 }

@@ -199,7 +199,7 @@ func (s *Service) leave(ctx context.Context) error {
 		return s.lossByClose()
 	}
 	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
-		return nil // an observer has no data, and Leave reports the end of the node
+		return nil // Leave reports the end of the node
 	}
 	if s.placement.InContact() || s.countData().entries > 0 {
 		err := s.waitDrained(ctx)

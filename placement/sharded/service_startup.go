@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
@@ -37,9 +36,9 @@ func (s *Service) need() nodeapi.Need {
 	if s.placement.IsClosed() {
 		return nodeapi.Need{}
 	}
-	if ids := s.topology.Load().oldMembers(); len(ids) > 0 {
+	if old := s.topology.Load().oldMembers(); old != nil {
 		// Likewise, because they can pass no data to this member.
-		return nodeapi.Need{Text: s.reportName() + ": " + diagnosis.OfOldMembers(ids).String(), IsEssential: true}
+		return nodeapi.Need{Text: s.reportName() + ": " + old.String(), IsEssential: true}
 	}
 	if err := s.disk.problem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
 		// Likewise. A member that has started with replicas is not held up, because the others may need those.
@@ -119,7 +118,7 @@ func (s *Service) needToGive() nodeapi.Need {
 
 // isStarting reports whether the startup lasts, and the Store can take replicas.
 func (s *Service) isStarting() bool {
-	if s.startup.isOver.Load() || s.node.Observer() || s.hasAbandoned() {
+	if s.startup.isOver.Load() || s.hasAbandoned() {
 		return false
 	}
 	err := s.storeProblem()

@@ -175,16 +175,18 @@ func TestMessagesOfAnotherIdentityAreRefused(t *testing.T) {
 	for _, n := range []*sim.Node{s.hosts[0], stranger} {
 		want := wants[n]
 		from := s.services[n.ID()]
-		to, lineage := from.peer(from.topology.Load().member("n1")), from.binding.groupLineage.Load()
+		to, lineage := from.topology.Load().member("n1"), from.binding.groupLineage.Load()
 		if n != stranger {
 			lineage++
 		}
-		var errs [2]error
+		var errs [3]error
 		s.in(n, func() {
 			from.binding.groupLineage.Store(lineage)
-			_, errs[0] = to.sync(n.Context(time.Second), &shardedv1.Sync{HasSet: true})
+			_, errs[0] = from.calls.sendSync(n.Context(time.Second), to, &shardedv1.Sync{HasSet: true})
 			from.binding.groupLineage.Store(lineage)
-			errs[1] = to.call(n.Context(time.Second), &shardedv1.Operation{}, from.newKeyRequest(&shardedv1.KeyCall{Method: deleteMethod}))
+			errs[1] = from.newKeyRequest(&shardedv1.KeyCall{Method: deleteMethod}).send(n.Context(time.Second), to, &shardedv1.Operation{})
+			from.binding.groupLineage.Store(lineage)
+			errs[2] = sendEmptyHTTPCall(n.Context(time.Second), from, to)
 		})
 		for _, err := range errs {
 			if err == nil || !strings.Contains(err.Error(), want) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/httproutes"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
@@ -101,8 +102,13 @@ func (m *Member) WaitUsable(ctx context.Context) error {
 	return m.state.WaitLoaded(ctx)
 }
 
-// HoldRequests returns a handler whose requests wait until the cluster state is loaded.
-func (m *Member) HoldRequests(next http.Handler) http.Handler {
+// Routes hands the program's handler to its sharded services, for the requests of other members, and returns the one for the server.
+func (m *Member) Routes(handler http.Handler) http.Handler {
+	return httproutes.Of(nodeapi.Of(m.node).Host).Set(m.holdRequests(handler))
+}
+
+// holdRequests returns a handler whose requests wait until the cluster state is loaded.
+func (m *Member) holdRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if m.state != nil && !m.state.IsLoaded() {
 			ctx, cancel := m.node.WithTimeout(r.Context(), loadTimeout)

@@ -7,8 +7,9 @@ import "slices"
 var serving = []string{
 	"admin", "app", "app/apptest", "app/internal/member", "examples/chat", "examples/internal/processes",
 	"examples/silences", "examples/webhooks", "internal/agent/checks", "internal/agent/daemon",
-	"internal/agent/handlers", "internal/operate/httpserver", "internal/operate/livepage", "internal/test/testnode",
-	"placement/sharded", "placement/sharded/internal/bodyprobe", "placement/sharded/shardedtest", "sim", "status",
+	"internal/agent/handlers", "internal/node/httproutes", "internal/operate/httpserver", "internal/operate/livepage",
+	"internal/test/testnode", "placement/sharded", "placement/sharded/internal/keyhttp", "placement/sharded/shardedtest",
+	"sim", "status",
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.

@@ -135,7 +135,6 @@ func TestMapRepairsFlippedValues(t *testing.T) {
 func TestServiceRepairsFlippedValues(t *testing.T) {
 	services := map[string]*sharded.Service{}
 	c := newDecayingCluster(t, func(n *sim.Node, config sharded.Config, store *Store) (err error) {
-		config.Service, config.Client = "http", n.Client()
 		services[n.ID()], err = sharded.Start(n, config, store)
 		return err
 	})
@@ -154,7 +153,8 @@ func TestServiceRepairsFlippedValues(t *testing.T) {
 			_, _ = w.Write(value)
 		}
 		w, keyOf := httptest.NewRecorder(), func(*http.Request) string { return key }
-		services[holder].Handler(keyOf, http.HandlerFunc(handle)).ServeHTTP(w, httptest.NewRequest(method, "/", nil))
+		routes := services[holder].Routes(services[holder].Handler(keyOf, http.HandlerFunc(handle)))
+		routes.ServeHTTP(w, httptest.NewRequest(method, "/", nil))
 		if w.Code != http.StatusOK || w.Body.String() != want {
 			return fmt.Errorf("%s of %s: %d %s", method, key, w.Code, w.Body)
 		}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
 )
 
@@ -54,8 +53,7 @@ func ExampleRun() {
 		}
 		mux := http.NewServeMux()
 		mux.Handle("/notes/{name}", service.Handler(nameOf, store))
-		mux.Handle(sharded.Path, service)
-		m.Handle(mux) // in the program: http.Serve(listener, mux)
+		m.Handle(mux) // in the program: http.Serve(listener, service.Routes(mux))
 		return func(ctx context.Context, op shardedtest.Operation) (string, error) {
 			return m.Request(ctx, methods[op.Kind], "/notes/"+op.Key, op.Word)
 		}, nil

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/httproutes"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -20,8 +22,8 @@ import (
 type Member struct {
 	// Node is the node of the process.
 	Node *sim.Node
-	// Config is the configuration for Start, with the quorum that runs on Node, and the settings that the seed has drawn. A
-	// service without HTTP clears Service. Start ignores Cache for a durable store. The verdict does not cover Handover.
+	// Config is the configuration for Start, with the quorum that runs on Node, and the settings that the seed has drawn.
+	// Start ignores Cache for a durable store. The verdict does not cover Handover.
 	Config sharded.Config
 	// Disk keeps its content for the next process of the member. A sharded.DurableStore keeps its data there. It is
 	// never nil.
@@ -70,9 +72,10 @@ func (m *Member) Start(store sharded.Store) (*sharded.Service, error) {
 	return m.service, err
 }
 
-// Handle sets the member's HTTP handler. Use it instead of sim.Node.Handle, so that a graceful stop waits for
-// requests in flight, as http.Server.Shutdown does.
+// Handle sets the member's HTTP handler. Use it instead of sharded.Service.Routes and sim.Node.Handle, so that a graceful stop
+// waits for requests in flight, as http.Server.Shutdown does.
 func (m *Member) Handle(handler http.Handler) {
+	handler = httproutes.Of(nodeapi.Of(m.Node).Host).Set(handler)
 	m.handler = handler
 	m.Node.Handle(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.requests++

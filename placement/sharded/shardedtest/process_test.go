@@ -191,7 +191,7 @@ func (s settings) startService(node *hearsay.Node) (*sharded.Service, http.Handl
 	data := &texts{files: map[string][]byte{}}
 	store := sharded.Store(data)
 	config := sharded.Config{
-		Placement: placement.Config{Shards: processShards, Copies: 3, Quorum: group}, Service: "http",
+		Placement: placement.Config{Shards: processShards, Copies: 3, Quorum: group},
 	}
 	if s.IsDurable {
 		store = durableTexts{data}
@@ -199,15 +199,12 @@ func (s settings) startService(node *hearsay.Node) (*sharded.Service, http.Handl
 			return nil, nil, err
 		}
 	}
-	if s.IsTyped {
-		config.Service = ""
-	}
 	service, err := sharded.Start(node, config, store)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !s.IsTyped {
-		return service, data.handler(service), nil
+		return service, service.Routes(data.handler(service)), nil
 	}
 	call, err := data.handleCalls(service)
 	return service, gateway(call), err

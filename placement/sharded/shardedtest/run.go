@@ -223,8 +223,8 @@ func (r *run) start(n *sim.Node) error {
 	}
 	h := r.hosts[n.Index()]
 	m := &Member{Node: n, Disk: h.disk, run: r, host: h, Config: sharded.Config{
-		Placement: placement.Config{Shards: r.shards, Copies: r.Copies, Quorum: group}, Service: "http", Client: n.Client(),
-		Cache: r.isCache,
+		Placement: placement.Config{Shards: r.shards, Copies: r.Copies, Quorum: group},
+		Cache:     r.isCache,
 	}}
 	h.member = m
 	h.downTime = time.Second

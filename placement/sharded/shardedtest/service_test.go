@@ -100,7 +100,6 @@ func (s *texts) handler(service *sharded.Service) *http.ServeMux {
 		word, _ := io.ReadAll(r.Body)
 		_, _ = w.Write(s.do(shardedtest.Kind(slices.Index(httpMethods, r.Method)), keyOf(r), word))
 	})))
-	mux.Handle(sharded.Path, service)
 	return mux
 }
 
@@ -142,9 +141,6 @@ func (v variant) start(m *shardedtest.Member) (shardedtest.Client, error) {
 	store := sharded.Store(s)
 	if v.isDurable {
 		s.files, store = m.Disk, durableTexts{s}
-	}
-	if v.isTyped {
-		m.Config.Service = ""
 	}
 	service, err := m.Start(store)
 	if err != nil {

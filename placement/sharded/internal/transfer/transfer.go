@@ -1,5 +1,3 @@
-// Package transfer keeps the messages and replies that exceed the size of a call. Each travels as a transfer: a numbered series
-// of fragments, each in a shardedv1.Piece. The caller pushes the fragments of a message, and fetches those of the reply.
 package transfer
 
 import (

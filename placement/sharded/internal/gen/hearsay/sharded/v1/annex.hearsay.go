@@ -13,7 +13,7 @@ import (
 
 // Annex is what a member publishes with its placement.
 type Annex struct {
-	// An X25519 key that lives as long as the service, and random bytes that never travel by HTTP.
+	// An X25519 key that lives as long as the service, and random bytes that only the cluster sees.
 	PublicKey []byte
 	Salt      []byte
 	// Identifies the data of the member. Only a DurableStore keeps it over a restart.
@@ -24,7 +24,7 @@ type Annex struct {
 	Lapses uint32
 	// Always true. Release 0.6 sends no typed request to a member without it.
 	HasCalls bool
-	// Whether Sync may travel by calls. If not, it travels by HTTP.
+	// Always true. A member of release 0.6 without it replicates by HTTPS, and is refused as too old.
 	SyncsByCalls bool
 	// Whether it knows that all shards have been in use.
 	IsEstablished bool

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Piece carries a Sync or a SyncReply in a call, or a part of it.
+// Piece carries a Sync or a SyncReply in a call, or a part of it or of a Payload.
 type Piece struct {
 	// Proves the process of the caller, and names that of the receiver. A piece with nothing else
 	// only tests the link.

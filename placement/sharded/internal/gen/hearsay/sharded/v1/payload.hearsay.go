@@ -10,72 +10,83 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Forwarded is in a header of the answer to a Forward, with a MAC.
-type Forwarded struct {
-	Outcome *Outcome
-	// The clock of the receiver, in microseconds.
-	Clock int64
-	// For Service.All, the shards that the member has served while the handler ran.
-	Served []byte
+// Payload has a request or response if that fits its call, and otherwise its size.
+type Payload struct {
+	Head []byte
+	Body []byte
+	// The size of both together, and of the head. They are 0 if it fits.
+	Total     uint32
+	HeadBytes uint32
 
 	unknown wire.Unknown
 }
 
-// GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
-func (m *Forwarded) GetOutcome() *Outcome {
+// GetHead returns Head, or the zero value if it is absent or m is nil.
+func (m *Payload) GetHead() []byte {
 	if m != nil {
-		return m.Outcome
+		return m.Head
 	}
 	return nil
 }
 
-// GetClock returns Clock, or the zero value if it is absent or m is nil.
-func (m *Forwarded) GetClock() int64 {
+// GetBody returns Body, or the zero value if it is absent or m is nil.
+func (m *Payload) GetBody() []byte {
 	if m != nil {
-		return m.Clock
+		return m.Body
+	}
+	return nil
+}
+
+// GetTotal returns Total, or the zero value if it is absent or m is nil.
+func (m *Payload) GetTotal() uint32 {
+	if m != nil {
+		return m.Total
 	}
 	return 0
 }
 
-// GetServed returns Served, or the zero value if it is absent or m is nil.
-func (m *Forwarded) GetServed() []byte {
+// GetHeadBytes returns HeadBytes, or the zero value if it is absent or m is nil.
+func (m *Payload) GetHeadBytes() uint32 {
 	if m != nil {
-		return m.Served
+		return m.HeadBytes
 	}
-	return nil
+	return 0
 }
 
 // String returns the fields of m that are set, for people. The format may change.
-func (m *Forwarded) String() string {
+func (m *Payload) String() string {
 	return wire.Text(m)
 }
 
 // Format lets package fmt print m as text, also in a slice.
-func (m Forwarded) Format(f fmt.State, verb rune) {
+func (m Payload) Format(f fmt.State, verb rune) {
 	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
-func (m *Forwarded) Size() int {
+func (m *Payload) Size() int {
 	if m == nil {
 		return 0
 	}
 	n := len(m.unknown.Bytes())
-	if m.Outcome != nil {
-		n += 1 + wire.SizeBytes(m.Outcome.Size())
+	if len(m.Head) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Head))
 	}
-	if m.Clock != 0 {
-		n += 1 + wire.SizeVarint(uint64(m.Clock))
+	if len(m.Body) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Body))
 	}
-	if len(m.Served) > 0 {
-		n += 1 + wire.SizeBytes(len(m.Served))
+	if m.Total != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Total))
+	}
+	if m.HeadBytes != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.HeadBytes))
 	}
 	return n
 }
 
 // AppendTo appends the encoded message to b and returns the extended slice. Equal
 // messages have equal encodings. It allocates only if b has too little capacity.
-func (m *Forwarded) AppendTo(b []byte) []byte {
+func (m *Payload) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
@@ -83,26 +94,35 @@ func (m *Forwarded) AppendTo(b []byte) []byte {
 		s := wire.NewScratch()
 		return s.Finish(m.AppendTo(s.Bytes))
 	}
-	if m.Outcome != nil {
-		b = append(b, 0x0a, 0)
-		start := len(b)
-		b = m.Outcome.AppendTo(b)
-		b = wire.EndLength(b, start)
-	}
-	if v := uint64(m.Clock); v != 0 {
-		if v < 0x80 {
-			b = append(b, 0x10, byte(v))
-		} else {
-			b = wire.AppendVarint(append(b, 0x10), v)
-		}
-	}
-	if n := len(m.Served); n > 0 {
+	if n := len(m.Head); n > 0 {
 		if n < 0x80 {
-			b = append(b, 0x1a, byte(n))
+			b = append(b, 0x0a, byte(n))
 		} else {
-			b = wire.AppendVarint(append(b, 0x1a), uint64(n))
+			b = wire.AppendVarint(append(b, 0x0a), uint64(n))
 		}
-		b = append(b, m.Served...)
+		b = append(b, m.Head...)
+	}
+	if n := len(m.Body); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x12, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x12), uint64(n))
+		}
+		b = append(b, m.Body...)
+	}
+	if v := uint64(m.Total); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x18, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x18), v)
+		}
+	}
+	if v := uint64(m.HeadBytes); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -112,12 +132,12 @@ func (m *Forwarded) AppendTo(b []byte) []byte {
 
 // Unmarshal replaces m by the message encoded in b, under the default limits. The result
 // shares no memory with b or with the earlier m. After an error m is empty.
-func (m *Forwarded) Unmarshal(b []byte) error {
+func (m *Payload) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
 // UnmarshalLimits is Unmarshal under the given limits.
-func (m *Forwarded) UnmarshalLimits(b []byte, limits wire.Limits) error {
+func (m *Payload) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
@@ -134,9 +154,9 @@ func (m *Forwarded) UnmarshalLimits(b []byte, limits wire.Limits) error {
 // UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
 // allocations, it overwrites the slices, maps and messages that m refers to. After an
 // error m is undefined.
-func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
+func (m *Payload) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
-	// outcome
+	// head
 	if i+1 < len(b) && b[i] == 0x0a {
 		n := int(b[i+1])
 		i += 2
@@ -149,34 +169,12 @@ func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(48) {
-			return wire.ErrLimit
-		}
-		if m.Outcome == nil {
-			m.Outcome = new(Outcome)
-		}
-		if err := m.Outcome.UnmarshalWithin(s, budget); err != nil {
-			return err
-		}
-		budget.Leave()
+		m.Head = append(m.Head[:0], s...)
 	} else {
-		m.Outcome = nil
+		m.Head = m.Head[:0]
 	}
-	// clock
-	if i+1 < len(b) && b[i] == 0x10 {
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		}
-		m.Clock = int64(v)
-	} else {
-		m.Clock = 0
-	}
-	// served
-	if i+1 < len(b) && b[i] == 0x1a {
+	// body
+	if i+1 < len(b) && b[i] == 0x12 {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -188,9 +186,35 @@ func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		m.Served = append(m.Served[:0], s...)
+		m.Body = append(m.Body[:0], s...)
 	} else {
-		m.Served = m.Served[:0]
+		m.Body = m.Body[:0]
+	}
+	// total
+	if i+1 < len(b) && b[i] == 0x18 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Total = uint32(v)
+	} else {
+		m.Total = 0
+	}
+	// head_bytes
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HeadBytes = uint32(v)
+	} else {
+		m.HeadBytes = 0
 	}
 	m.unknown.Truncate()
 	if i < len(b) {
@@ -203,7 +227,7 @@ func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 // fields in any order. As in protobuf, singular fields are replaced, repeated fields are
 // extended, and messages are merged. Generated code calls it. After an error m is
 // undefined.
-func (m *Forwarded) MergeWithin(b []byte, budget *wire.Budget) error {
+func (m *Payload) MergeWithin(b []byte, budget *wire.Budget) error {
 	for i := 0; i < len(b); {
 		start := i
 		var tag uint64
@@ -212,45 +236,33 @@ func (m *Forwarded) MergeWithin(b []byte, budget *wire.Budget) error {
 		}
 		switch tag {
 		case 0x0a:
-			// outcome
+			// head
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.Outcome != nil {
-				if !budget.Enter(0) {
-					return wire.ErrLimit
-				}
-				if err := m.Outcome.MergeWithin(s, budget); err != nil {
-					return err
-				}
-				budget.Leave()
-			} else {
-				if !budget.Enter(48) {
-					return wire.ErrLimit
-				}
-				if m.Outcome == nil {
-					m.Outcome = new(Outcome)
-				}
-				if err := m.Outcome.UnmarshalWithin(s, budget); err != nil {
-					return err
-				}
-				budget.Leave()
+			m.Head = append(m.Head[:0], s...)
+		case 0x12:
+			// body
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
 			}
-		case 0x10:
-			// clock
+			m.Body = append(m.Body[:0], s...)
+		case 0x18:
+			// total
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.Clock = int64(v)
-		case 0x1a:
-			// served
-			var s []byte
-			if s, i = wire.Bytes(b, i); i < 0 {
+			m.Total = uint32(v)
+		case 0x20:
+			// head_bytes
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.Served = append(m.Served[:0], s...)
+			m.HeadBytes = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -262,60 +274,64 @@ func (m *Forwarded) MergeWithin(b []byte, budget *wire.Budget) error {
 }
 
 // Reset empties m.
-func (m *Forwarded) Reset() {
-	*m = Forwarded{}
+func (m *Payload) Reset() {
+	*m = Payload{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
-func (m *Forwarded) Equal(o *Forwarded) bool {
+func (m *Payload) Equal(o *Payload) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if (m.Outcome == nil) != (o.Outcome == nil) || m.Outcome != nil && !m.Outcome.Equal(o.Outcome) {
+	if !bytes.Equal(m.Head, o.Head) {
 		return false
 	}
-	if m.Clock != o.Clock {
+	if !bytes.Equal(m.Body, o.Body) {
 		return false
 	}
-	if !bytes.Equal(m.Served, o.Served) {
+	if m.Total != o.Total {
+		return false
+	}
+	if m.HeadBytes != o.HeadBytes {
 		return false
 	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
-func (m *Forwarded) Clone() *Forwarded {
+func (m *Payload) Clone() *Payload {
 	if m == nil {
 		return nil
 	}
-	c := new(Forwarded)
+	c := new(Payload)
 	c.CopyFrom(m)
 	return c
 }
 
 // CopyFrom replaces m by a deep copy of o.
-func (m *Forwarded) CopyFrom(o *Forwarded) {
+func (m *Payload) CopyFrom(o *Payload) {
 	if o == nil {
 		m.Reset()
 		return
 	}
-	var c Forwarded
-	c.Outcome = o.Outcome.Clone()
-	c.Clock = o.Clock
-	c.Served = slices.Clone(o.Served)
+	var c Payload
+	c.Head = slices.Clone(o.Head)
+	c.Body = slices.Clone(o.Body)
+	c.Total = o.Total
+	c.HeadBytes = o.HeadBytes
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
-func (m *Forwarded) UnknownFields() []byte {
+func (m *Payload) UnknownFields() []byte {
 	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded
 // google.protobuf.FileDescriptorSet that declares it. Each file follows its imports.
 // The files of protobuf itself are omitted.
-func (*Forwarded) ProtoDescriptor() (set, name string) {
-	return fileDescriptorSet, "hearsay.sharded.v1.Forwarded"
+func (*Payload) ProtoDescriptor() (set, name string) {
+	return fileDescriptorSet, "hearsay.sharded.v1.Payload"
 }

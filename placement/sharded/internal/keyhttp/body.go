@@ -1,10 +1,8 @@
-package sharded
+package keyhttp
 
 import (
 	"bytes"
 	"errors"
-	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/bodyprobe"
-	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/semaphore"
 	"io"
 	"maps"
 	"mime"
@@ -13,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/httproutes"
 )
 
 // This file reads the body of an HTTP request into memory, so that the request can be forwarded and retried. The
@@ -32,39 +32,39 @@ const bodyRemedy = "let it put the bytes back into Request.Body, or move it insi
 
 // readContent is readBody with the checks for a consumed body. They also apply to requests that need no forwarding, so that
 // a test with a single node shows the mistake.
-func (h *httpTransport) readContent(r *http.Request, limit int, room *semaphore.Semaphore) (c requestBody, free func(), problem *bufferedResponse) {
-	before := bodyprobe.ProgressOf(r)
-	body, free, problem := h.readBody(r, limit, room)
+func (a *Adapter) readContent(r *http.Request) (c requestBody, free func(), problem *response) {
+	before, isCounted := httproutes.BytesRead(r)
+	body, free, problem := a.readBody(r)
+	after, _ := httproutes.BytesRead(r)
+	// Middleware that has put its bytes back, or that decodes the body, gives another number of bytes than it takes.
+	isRest := before > 0 && after-before == int64(len(body))
 	switch {
 	case problem != nil:
 		return requestBody{}, nil, problem
-	case before == bodyprobe.Begun || !seemsWhole(r, body):
+	case isRest || !seemsWhole(r, body):
 		free()
-		return h.readForm(r, limit, room)
-	case before == bodyprobe.Unknown && lacksDeclaredContent(r, body):
+		return a.readForm(r)
+	case !isCounted && lacksDeclaredContent(r, body):
 		free()
 		return requestBody{}, nil, errorResponse(http.StatusLengthRequired,
 			"the request has a Content-Type, but neither content nor a length, "+
-				"and nothing was done: send Content-Length: 0. If middleware on %s has read the body, %s", h.s.node.ID(), bodyRemedy)
-	case bodyprobe.StreamedBytes(r) > int64(len(body)):
-		free()
-		return h.readForm(r, limit, room)
+				"and nothing was done: send Content-Length: 0. If middleware on %s has read the body, %s", a.node.ID(), bodyRemedy)
 	}
 	return requestBody{body: body}, free, nil
 }
 
 // readForm is readContent for a request whose body middleware has read.
-func (h *httpTransport) readForm(r *http.Request, limit int, room *semaphore.Semaphore) (c requestBody, free func(), problem *bufferedResponse) {
+func (a *Adapter) readForm(r *http.Request) (c requestBody, free func(), problem *response) {
 	form, err := encodeForm(r)
 	if err != nil {
 		return requestBody{}, nil, errorResponse(http.StatusInternalServerError,
-			"middleware on %s has read the body of the request (%v), and nothing was done: %s", h.s.node.ID(), err, bodyRemedy)
+			"middleware on %s has read the body of the request (%v), and nothing was done: %s", a.node.ID(), err, bodyRemedy)
 	}
 	defer form.Close()
 	again := *r
 	again.Body = form
 	again.ContentLength = -1
-	body, free, problem := h.readBody(&again, limit, room)
+	body, free, problem := a.readBody(&again)
 	return requestBody{body, true}, free, problem
 }
 
@@ -81,9 +81,7 @@ func seemsWhole(r *http.Request, left []byte) bool {
 
 // lacksDeclaredContent reports whether a client has given the type of a body, but not its length, and nothing is left of it.
 func lacksDeclaredContent(r *http.Request, left []byte) bool {
-	hasTypeWithoutLength := r.ContentLength < 0 && r.Header["Content-Type"] != nil
-	isFromClient := r.Header[proofHeader] == nil
-	return isFromClient && hasTypeWithoutLength && len(left) == 0
+	return r.ContentLength < 0 && r.Header["Content-Type"] != nil && len(left) == 0
 }
 
 func boundaryOf(r *http.Request) string {
@@ -91,8 +89,7 @@ func boundaryOf(r *http.Request) string {
 	return parameters["boundary"]
 }
 
-// encodeForm returns a body for the form that middleware has parsed. Parsing and encoding that again gives the same bytes,
-// so the signed hash of a forwarded body still matches after the leaseholder's middleware has run.
+// encodeForm returns a body for the form that middleware has parsed.
 func encodeForm(r *http.Request) (io.ReadCloser, error) {
 	switch form := r.MultipartForm; {
 	case form != nil && len(form.Value)+len(form.File) > 0:
@@ -164,19 +161,24 @@ func (b *consumedBody) Read([]byte) (int, error) {
 // Close implements io.Closer.
 func (*consumedBody) Close() error { return nil }
 
-// smallBody is the size up to which a body does not count against the limit for buffered bodies.
-const smallBody = 64 << 10
+const (
+	// smallBody is the size up to which a body does not count against clientBytes.
+	smallBody = 64 << 10
+	// clientBytes limits the large bodies of clients that a member has in memory.
+	clientBytes = 64 << 20
+)
 
-// readBody reads a body of up to limit bytes. A large body first acquires its size from room, unless that is nil. problem
-// is the error response, if any. Otherwise the caller calls free when it no longer needs the body.
-func (h *httpTransport) readBody(r *http.Request, limit int, room *semaphore.Semaphore) (body []byte, free func(), problem *bufferedResponse) {
-	tooLarge := func() *bufferedResponse {
-		return errorResponse(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request",
-			limit)
-	}
+func (a *Adapter) tooLarge() *response {
+	return errorResponse(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request", a.config.MaxBody)
+}
+
+// readBody reads a body of up to Config.MaxBody bytes. A large body first waits for room. problem is the error response, if any.
+// Otherwise the caller calls free when it no longer needs the body.
+func (a *Adapter) readBody(r *http.Request) (body []byte, free func(), problem *response) {
+	limit := a.config.MaxBody
 	free = func() {}
 	if r.ContentLength > int64(limit) {
-		return nil, nil, tooLarge()
+		return nil, nil, a.tooLarge()
 	}
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, free, nil
@@ -187,19 +189,16 @@ func (h *httpTransport) readBody(r *http.Request, limit int, room *semaphore.Sem
 	}
 	body, err := readUpTo(r.Body, nil, min(size, smallBody))
 	if err == nil && len(body) > smallBody {
-		if room != nil {
-			ctx, cancel := h.s.node.WithTimeout(r.Context(), h.s.config.Timeout)
-			defer cancel()
-			if err := room.Acquire(ctx, h.s.node, size); err != nil {
-				return nil, nil, errorResponse(http.StatusServiceUnavailable,
-					"too many large requests are running, and nothing was done: try again")
-			}
-			free = func() { room.Release(size) }
+		ctx, cancel := a.node.WithTimeout(r.Context(), a.config.Timeout)
+		defer cancel()
+		if err := a.room.Acquire(ctx, a.node, size); err != nil {
+			return nil, nil, errorResponse(http.StatusServiceUnavailable, "too many large requests are running, and nothing was done: try again")
 		}
+		free = func() { a.room.Release(size) }
 		body, err = readUpTo(r.Body, body, size)
 	}
 	if _, isLimited := errors.AsType[*http.MaxBytesError](err); isLimited || len(body) > size {
-		problem = tooLarge()
+		problem = a.tooLarge()
 	} else if err != nil {
 		problem = errorResponse(http.StatusBadRequest, "cannot read the request body: %v", err)
 	}

@@ -11,72 +11,74 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Forward is in a header of each HTTP request between members, with a MAC.
-type Forward struct {
-	Sender    string
-	PublicKey []byte
-	// The clock of the receiver at the time of sending, as far as the sender knows it, in microseconds.
-	SentAt int64
-	// The SHA-256 of the body.
-	BodySum   []byte
+// HTTPCall is an HTTP request that a member forwards.
+type HTTPCall struct {
+	// As in Piece.
+	Token []byte
+	// For Service.All, it has only the timeout.
 	Operation *Operation
-	Client    *Client
+	IsForAll  bool
+	// Its head is a RequestHead.
+	Request *Payload
+	// The end of the name of the caller's method for the pieces of a large request or response, and their Piece.transfer.
+	Instance string
+	Transfer uint64
 	// As in Sync.
 	Lineage uint64
 
 	unknown wire.Unknown
 }
 
-// GetSender returns Sender, or the zero value if it is absent or m is nil.
-func (m *Forward) GetSender() string {
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *HTTPCall) GetToken() []byte {
 	if m != nil {
-		return m.Sender
-	}
-	return ""
-}
-
-// GetPublicKey returns PublicKey, or the zero value if it is absent or m is nil.
-func (m *Forward) GetPublicKey() []byte {
-	if m != nil {
-		return m.PublicKey
-	}
-	return nil
-}
-
-// GetSentAt returns SentAt, or the zero value if it is absent or m is nil.
-func (m *Forward) GetSentAt() int64 {
-	if m != nil {
-		return m.SentAt
-	}
-	return 0
-}
-
-// GetBodySum returns BodySum, or the zero value if it is absent or m is nil.
-func (m *Forward) GetBodySum() []byte {
-	if m != nil {
-		return m.BodySum
+		return m.Token
 	}
 	return nil
 }
 
 // GetOperation returns Operation, or the zero value if it is absent or m is nil.
-func (m *Forward) GetOperation() *Operation {
+func (m *HTTPCall) GetOperation() *Operation {
 	if m != nil {
 		return m.Operation
 	}
 	return nil
 }
 
-// GetClient returns Client, or the zero value if it is absent or m is nil.
-func (m *Forward) GetClient() *Client {
+// GetIsForAll returns IsForAll, or the zero value if it is absent or m is nil.
+func (m *HTTPCall) GetIsForAll() bool {
 	if m != nil {
-		return m.Client
+		return m.IsForAll
+	}
+	return false
+}
+
+// GetRequest returns Request, or the zero value if it is absent or m is nil.
+func (m *HTTPCall) GetRequest() *Payload {
+	if m != nil {
+		return m.Request
 	}
 	return nil
 }
 
+// GetInstance returns Instance, or the zero value if it is absent or m is nil.
+func (m *HTTPCall) GetInstance() string {
+	if m != nil {
+		return m.Instance
+	}
+	return ""
+}
+
+// GetTransfer returns Transfer, or the zero value if it is absent or m is nil.
+func (m *HTTPCall) GetTransfer() uint64 {
+	if m != nil {
+		return m.Transfer
+	}
+	return 0
+}
+
 // GetLineage returns Lineage, or the zero value if it is absent or m is nil.
-func (m *Forward) GetLineage() uint64 {
+func (m *HTTPCall) GetLineage() uint64 {
 	if m != nil {
 		return m.Lineage
 	}
@@ -84,48 +86,48 @@ func (m *Forward) GetLineage() uint64 {
 }
 
 // String returns the fields of m that are set, for people. The format may change.
-func (m *Forward) String() string {
+func (m *HTTPCall) String() string {
 	return wire.Text(m)
 }
 
 // Format lets package fmt print m as text, also in a slice.
-func (m Forward) Format(f fmt.State, verb rune) {
+func (m HTTPCall) Format(f fmt.State, verb rune) {
 	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
-func (m *Forward) Size() int {
+func (m *HTTPCall) Size() int {
 	if m == nil {
 		return 0
 	}
 	n := len(m.unknown.Bytes())
-	if len(m.Sender) > 0 {
-		n += 1 + wire.SizeBytes(len(m.Sender))
-	}
-	if len(m.PublicKey) > 0 {
-		n += 1 + wire.SizeBytes(len(m.PublicKey))
-	}
-	if m.SentAt != 0 {
-		n += 1 + wire.SizeVarint(uint64(m.SentAt))
-	}
-	if len(m.BodySum) > 0 {
-		n += 1 + wire.SizeBytes(len(m.BodySum))
+	if len(m.Token) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Token))
 	}
 	if m.Operation != nil {
 		n += 1 + wire.SizeBytes(m.Operation.Size())
 	}
-	if m.Client != nil {
-		n += 1 + wire.SizeBytes(m.Client.Size())
+	if m.IsForAll {
+		n += 2
+	}
+	if m.Request != nil {
+		n += 1 + wire.SizeBytes(m.Request.Size())
+	}
+	if len(m.Instance) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Instance))
+	}
+	if m.Transfer != 0 {
+		n += 1 + wire.SizeVarint(m.Transfer)
 	}
 	if m.Lineage != 0 {
-		n += 10
+		n += 9
 	}
 	return n
 }
 
 // AppendTo appends the encoded message to b and returns the extended slice. Equal
 // messages have equal encodings. It allocates only if b has too little capacity.
-func (m *Forward) AppendTo(b []byte) []byte {
+func (m *HTTPCall) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
@@ -133,51 +135,46 @@ func (m *Forward) AppendTo(b []byte) []byte {
 		s := wire.NewScratch()
 		return s.Finish(m.AppendTo(s.Bytes))
 	}
-	if n := len(m.Sender); n > 0 {
+	if n := len(m.Token); n > 0 {
 		if n < 0x80 {
 			b = append(b, 0x0a, byte(n))
 		} else {
 			b = wire.AppendVarint(append(b, 0x0a), uint64(n))
 		}
-		b = append(b, m.Sender...)
-	}
-	if n := len(m.PublicKey); n > 0 {
-		if n < 0x80 {
-			b = append(b, 0x12, byte(n))
-		} else {
-			b = wire.AppendVarint(append(b, 0x12), uint64(n))
-		}
-		b = append(b, m.PublicKey...)
-	}
-	if v := uint64(m.SentAt); v != 0 {
-		if v < 0x80 {
-			b = append(b, 0x18, byte(v))
-		} else {
-			b = wire.AppendVarint(append(b, 0x18), v)
-		}
-	}
-	if n := len(m.BodySum); n > 0 {
-		if n < 0x80 {
-			b = append(b, 0x22, byte(n))
-		} else {
-			b = wire.AppendVarint(append(b, 0x22), uint64(n))
-		}
-		b = append(b, m.BodySum...)
+		b = append(b, m.Token...)
 	}
 	if m.Operation != nil {
-		b = append(b, 0x2a, 0)
+		b = append(b, 0x12, 0)
 		start := len(b)
 		b = m.Operation.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if m.Client != nil {
-		b = append(b, 0x32, 0)
+	if m.IsForAll {
+		b = append(b, 0x18, 1)
+	}
+	if m.Request != nil {
+		b = append(b, 0x22, 0)
 		start := len(b)
-		b = m.Client.AppendTo(b)
+		b = m.Request.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
+	if n := len(m.Instance); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x2a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x2a), uint64(n))
+		}
+		b = append(b, m.Instance...)
+	}
+	if v := m.Transfer; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x30, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x30), v)
+		}
+	}
 	if v := m.Lineage; v != 0 {
-		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
+		b = binary.LittleEndian.AppendUint64(append(b, 0x39), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -187,12 +184,12 @@ func (m *Forward) AppendTo(b []byte) []byte {
 
 // Unmarshal replaces m by the message encoded in b, under the default limits. The result
 // shares no memory with b or with the earlier m. After an error m is empty.
-func (m *Forward) Unmarshal(b []byte) error {
+func (m *HTTPCall) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
 // UnmarshalLimits is Unmarshal under the given limits.
-func (m *Forward) UnmarshalLimits(b []byte, limits wire.Limits) error {
+func (m *HTTPCall) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
@@ -209,9 +206,9 @@ func (m *Forward) UnmarshalLimits(b []byte, limits wire.Limits) error {
 // UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
 // allocations, it overwrites the slices, maps and messages that m refers to. After an
 // error m is undefined.
-func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
+func (m *HTTPCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
-	// sender
+	// token
 	if i+1 < len(b) && b[i] == 0x0a {
 		n := int(b[i+1])
 		i += 2
@@ -224,64 +221,12 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if m.Sender != string(s) {
-			var ok bool
-			if m.Sender, ok = budget.String(s); !ok {
-				return wire.ErrUTF8
-			}
-		}
+		m.Token = append(m.Token[:0], s...)
 	} else {
-		m.Sender = ""
-	}
-	// public_key
-	if i+1 < len(b) && b[i] == 0x12 {
-		n := int(b[i+1])
-		i += 2
-		if n >= 0x80 {
-			if n, i = wire.Length(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		} else if n > len(b)-i {
-			return wire.ErrTruncated
-		}
-		s := b[i : i+n]
-		i += n
-		m.PublicKey = append(m.PublicKey[:0], s...)
-	} else {
-		m.PublicKey = m.PublicKey[:0]
-	}
-	// sent_at
-	if i+1 < len(b) && b[i] == 0x18 {
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		}
-		m.SentAt = int64(v)
-	} else {
-		m.SentAt = 0
-	}
-	// body_sum
-	if i+1 < len(b) && b[i] == 0x22 {
-		n := int(b[i+1])
-		i += 2
-		if n >= 0x80 {
-			if n, i = wire.Length(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		} else if n > len(b)-i {
-			return wire.ErrTruncated
-		}
-		s := b[i : i+n]
-		i += n
-		m.BodySum = append(m.BodySum[:0], s...)
-	} else {
-		m.BodySum = m.BodySum[:0]
+		m.Token = m.Token[:0]
 	}
 	// operation
-	if i+1 < len(b) && b[i] == 0x2a {
+	if i+1 < len(b) && b[i] == 0x12 {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -306,8 +251,21 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Operation = nil
 	}
-	// client
-	if i+1 < len(b) && b[i] == 0x32 {
+	// is_for_all
+	if i+1 < len(b) && b[i] == 0x18 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsForAll = v != 0
+	} else {
+		m.IsForAll = false
+	}
+	// request
+	if i+1 < len(b) && b[i] == 0x22 {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -319,23 +277,58 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(144) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
-		if m.Client == nil {
-			m.Client = new(Client)
+		if m.Request == nil {
+			m.Request = new(Payload)
 		}
-		if err := m.Client.UnmarshalWithin(s, budget); err != nil {
+		if err := m.Request.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
 		budget.Leave()
 	} else {
-		m.Client = nil
+		m.Request = nil
+	}
+	// instance
+	if i+1 < len(b) && b[i] == 0x2a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.Instance != string(s) {
+			var ok bool
+			if m.Instance, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.Instance = ""
+	}
+	// transfer
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Transfer = v
+	} else {
+		m.Transfer = 0
 	}
 	// lineage
-	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
-		v := binary.LittleEndian.Uint64(b[i+2:])
-		i += 10
+	if i+8 < len(b) && b[i] == 0x39 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
 		m.Lineage = v
 	} else {
 		m.Lineage = 0
@@ -351,7 +344,7 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 // fields in any order. As in protobuf, singular fields are replaced, repeated fields are
 // extended, and messages are merged. Generated code calls it. After an error m is
 // undefined.
-func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
+func (m *HTTPCall) MergeWithin(b []byte, budget *wire.Budget) error {
 	for i := 0; i < len(b); {
 		start := i
 		var tag uint64
@@ -360,39 +353,13 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 		}
 		switch tag {
 		case 0x0a:
-			// sender
+			// token
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.Sender != string(s) {
-				var ok bool
-				if m.Sender, ok = budget.String(s); !ok {
-					return wire.ErrUTF8
-				}
-			}
+			m.Token = append(m.Token[:0], s...)
 		case 0x12:
-			// public_key
-			var s []byte
-			if s, i = wire.Bytes(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			m.PublicKey = append(m.PublicKey[:0], s...)
-		case 0x18:
-			// sent_at
-			var v uint64
-			if v, i = wire.Varint(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			m.SentAt = int64(v)
-		case 0x22:
-			// body_sum
-			var s []byte
-			if s, i = wire.Bytes(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			m.BodySum = append(m.BodySum[:0], s...)
-		case 0x2a:
 			// operation
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
@@ -418,33 +385,59 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
-		case 0x32:
-			// client
+		case 0x18:
+			// is_for_all
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsForAll = v != 0
+		case 0x22:
+			// request
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.Client != nil {
+			if m.Request != nil {
 				if !budget.Enter(0) {
 					return wire.ErrLimit
 				}
-				if err := m.Client.MergeWithin(s, budget); err != nil {
+				if err := m.Request.MergeWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(144) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
-				if m.Client == nil {
-					m.Client = new(Client)
+				if m.Request == nil {
+					m.Request = new(Payload)
 				}
-				if err := m.Client.UnmarshalWithin(s, budget); err != nil {
+				if err := m.Request.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
 			}
-		case 0xa1:
+		case 0x2a:
+			// instance
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Instance != string(s) {
+				var ok bool
+				if m.Instance, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
+		case 0x30:
+			// transfer
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Transfer = v
+		case 0x39:
 			// lineage
 			var v uint64
 			if v, i = wire.Fixed64(b, i); i < 0 {
@@ -462,31 +455,31 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 }
 
 // Reset empties m.
-func (m *Forward) Reset() {
-	*m = Forward{}
+func (m *HTTPCall) Reset() {
+	*m = HTTPCall{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
-func (m *Forward) Equal(o *Forward) bool {
+func (m *HTTPCall) Equal(o *HTTPCall) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if m.Sender != o.Sender {
-		return false
-	}
-	if !bytes.Equal(m.PublicKey, o.PublicKey) {
-		return false
-	}
-	if m.SentAt != o.SentAt {
-		return false
-	}
-	if !bytes.Equal(m.BodySum, o.BodySum) {
+	if !bytes.Equal(m.Token, o.Token) {
 		return false
 	}
 	if (m.Operation == nil) != (o.Operation == nil) || m.Operation != nil && !m.Operation.Equal(o.Operation) {
 		return false
 	}
-	if (m.Client == nil) != (o.Client == nil) || m.Client != nil && !m.Client.Equal(o.Client) {
+	if m.IsForAll != o.IsForAll {
+		return false
+	}
+	if (m.Request == nil) != (o.Request == nil) || m.Request != nil && !m.Request.Equal(o.Request) {
+		return false
+	}
+	if m.Instance != o.Instance {
+		return false
+	}
+	if m.Transfer != o.Transfer {
 		return false
 	}
 	if m.Lineage != o.Lineage {
@@ -496,28 +489,28 @@ func (m *Forward) Equal(o *Forward) bool {
 }
 
 // Clone returns a deep copy of m.
-func (m *Forward) Clone() *Forward {
+func (m *HTTPCall) Clone() *HTTPCall {
 	if m == nil {
 		return nil
 	}
-	c := new(Forward)
+	c := new(HTTPCall)
 	c.CopyFrom(m)
 	return c
 }
 
 // CopyFrom replaces m by a deep copy of o.
-func (m *Forward) CopyFrom(o *Forward) {
+func (m *HTTPCall) CopyFrom(o *HTTPCall) {
 	if o == nil {
 		m.Reset()
 		return
 	}
-	var c Forward
-	c.Sender = o.Sender
-	c.PublicKey = slices.Clone(o.PublicKey)
-	c.SentAt = o.SentAt
-	c.BodySum = slices.Clone(o.BodySum)
+	var c HTTPCall
+	c.Token = slices.Clone(o.Token)
 	c.Operation = o.Operation.Clone()
-	c.Client = o.Client.Clone()
+	c.IsForAll = o.IsForAll
+	c.Request = o.Request.Clone()
+	c.Instance = o.Instance
+	c.Transfer = o.Transfer
 	c.Lineage = o.Lineage
 	c.unknown = o.unknown.Clone()
 	*m = c
@@ -525,13 +518,13 @@ func (m *Forward) CopyFrom(o *Forward) {
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
-func (m *Forward) UnknownFields() []byte {
+func (m *HTTPCall) UnknownFields() []byte {
 	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded
 // google.protobuf.FileDescriptorSet that declares it. Each file follows its imports.
 // The files of protobuf itself are omitted.
-func (*Forward) ProtoDescriptor() (set, name string) {
-	return fileDescriptorSet, "hearsay.sharded.v1.Forward"
+func (*HTTPCall) ProtoDescriptor() (set, name string) {
+	return fileDescriptorSet, "hearsay.sharded.v1.HTTPCall"
 }
