@@ -35,12 +35,11 @@ type shardedAPI struct {
 }
 
 // Lease implements inside.Shards.
-func (a shardedAPI) Lease(shard int) (fence uint64, isValid bool) {
+func (a shardedAPI) Lease(shard int) (fence uint64) {
 	if a.IsClosed() {
-		return 0, false
+		return 0
 	}
-	fence = a.s.lease.fence(shard)
-	return fence, fence != 0
+	return a.s.lease.fence(shard)
 }
 
 // InContact implements inside.Shards.

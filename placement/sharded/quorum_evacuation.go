@@ -177,7 +177,7 @@ func (c *replicaCopy) freeze() (digest uint64, err error) {
 		return 0, err
 	}
 	defer sh.access.Release(exclusive)
-	if _, isValid := s.placement.Lease(sh.number); isValid {
+	if s.placement.Lease(sh.number) != 0 {
 		return 0, errors.New("this member still holds the shard")
 	}
 	sh.mu.Lock()

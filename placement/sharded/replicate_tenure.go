@@ -64,11 +64,9 @@ type tenure struct {
 	// tombstoneHorizon is the cluster time, in microseconds, up to which all replicas are to forget their tombstones.
 	tombstoneHorizon uint64
 
-	// invalidSince is when the lease became invalid, or zero while it is valid.
-	invalidSince time.Time
 	// movedSince is when the placement chose another member as the next leaseholder, or zero.
 	movedSince time.Time
-	// gaps counts how often invalidSince or movedSince was set. Service.All uses it to notice an interruption.
+	// gaps counts how often movedSince was set. Service.All uses it to notice an interruption.
 	gaps int
 }
 
@@ -177,8 +175,7 @@ func (t *tenure) exclusively(do func() error) error {
 
 // hasLease reports whether the tenure lasts, and no other member holds the shard. It needs no mutex.
 func (t *tenure) hasLease() bool {
-	fence, isValid := t.s.placement.Lease(t.shard.number)
-	return fence == t.fence && isValid && t.ctx.Err() == nil
+	return t.s.placement.Lease(t.shard.number) == t.fence && t.ctx.Err() == nil
 }
 
 // addFollower returns the follower for a member, which may be a new one.
@@ -223,21 +220,10 @@ func (sh *shard) review() {
 	if t == nil {
 		return
 	}
-	fence, isValid := sh.s.placement.Lease(sh.number)
-	switch {
-	case fence != t.fence:
+	if sh.s.placement.Lease(sh.number) != t.fence {
 		sh.endTenure()
 		return
-	case !isValid:
-		if t.invalidSince.IsZero() {
-			t.invalidSince = top.now
-			t.gaps++
-		} else if top.now.Sub(t.invalidSince) > sh.s.timing.maxInvalid() {
-			t.failWaiters(ErrUnconfirmed)
-		}
-		return
 	}
-	t.invalidSince = time.Time{}
 	t.advance(top)
 	if sh.tenure != t {
 		return
@@ -280,7 +266,7 @@ func (t *tenure) tryHandOver(top *topology) bool {
 		return false
 	}
 	fence := s.shards.Release(sh.number, next.member.ID)
-	if still, _ := s.placement.Lease(sh.number); still == t.fence {
+	if s.placement.Lease(sh.number) == t.fence {
 		return false // the release has failed, because the lease has just become invalid
 	}
 	sh.endTenure()

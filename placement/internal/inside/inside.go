@@ -33,9 +33,8 @@ func Attach(shards private.Owner[Attacher], wake func()) Shards { return private
 
 // Shards is the private API of a placement. placement/inside.go implements it.
 type Shards interface {
-	// Lease returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
-	// holds the shard while isValid is true.
-	Lease(shard int) (fence uint64, isValid bool)
+	// Lease returns the fencing token of a shard whose lease this member has at this instant, and else 0.
+	Lease(shard int) (fence uint64)
 	// Locks returns the locks of the shards.
 	Locks() locks.Set
 	// Update computes the owners again now, if an input has changed. The placement does that by itself, a moment later.
