@@ -22,6 +22,8 @@ type dependency struct {
 var (
 	// daemons has the packages that start a node with its quorum.
 	daemons = []string{"app/...", "internal/agent/daemon"}
+	// withQuorum has the packages that link package quorum.
+	withQuorum = append([]string{"placement/sharded/shardedtest"}, daemons...)
 	// converters has the packages that show messages as JSON.
 	converters = []string{
 		"admin", "internal/node/typedstate", "internal/operate/inventory", "internal/operate/livepage", "internal/operate/topics",
@@ -42,10 +44,10 @@ var dependencies = []dependency{
 	{module: "golang.org/x/text", importers: []string{"internal/basics/textfile"}, isLinkedAnywhere: true, isInAllTests: true},
 	{module: "go.yaml.in/yaml/v4", importers: []string{"internal/config", "internal/test/openapi"}, linkers: configured,
 		tests: []string{"admin", "internal/test/nettest/hosts"}},
-	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: daemons,
+	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: withQuorum,
 		tests: []string{"hearsayproto"}},
 	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}, linkers: []string{"app/..."}},
-	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: slices.Concat([]string{"state/replica/replicatest"}, converters, daemons), importers: []string{
+	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: slices.Concat([]string{"state/replica/replicatest"}, converters, withQuorum), importers: []string{
 		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
 		"internal/data/protoset", "internal/data/messagejson", "internal/codegen", "internal/agent/messages", "cmd/...",
 		"internal/test/testproto", "internal/test/compat/samples", "hearsayproto", "internal/test/testpb/...",

@@ -78,11 +78,10 @@ func (s settings) serve() error {
 	if err != nil {
 		return err
 	}
-	group, err := quorum.Start(node, quorum.Config{Expect: s.Members})
-	if err != nil {
+	if _, err := quorum.Start(node, quorum.Config{Expect: s.Members}); err != nil {
 		return err
 	}
-	texts, err := sharded.StartMap[wire.StringValue](node, sharded.Config{Placement: placement.Config{Quorum: group, Shards: s.Shards}}, store, appendWord)
+	texts, err := sharded.StartMap[wire.StringValue](node, sharded.Config{Placement: placement.Config{Shards: s.Shards}}, store, appendWord)
 	if err != nil {
 		return err
 	}

@@ -4,12 +4,15 @@
 // put and delete. If your service lacks one of these operations, add it for the test.
 //
 //	sim.Seeds(t, 100, func(t *testing.T, seed uint64) {
-//		if _, err := shardedtest.Run(shardedtest.Options{Seed: seed, Copies: 2, Start: start}); err != nil {
+//		if _, err := shardedtest.Run(shardedtest.Options{Seed: seed, Copies: 3, Start: start}); err != nil {
 //			t.Fatal(err)
 //		}
 //	})
 //
-// The example for Run shows such a function. To test real processes, inject the faults yourself and use a [History].
+// The example for Run shows such a function. It starts no quorum, because each member already runs one. To keep the seed from
+// deciding whether the service is a cache, it sets or clears Cache in Member.Config.
+//
+// To test real processes, inject the faults yourself and use a [History].
 //
 // # What the seed determines
 //
@@ -18,6 +21,7 @@
 //   - A few hundred operations in concurrent bursts, sent to random members, including paused and partitioned ones.
 //   - Three rounds of overlapping faults: crashes, pauses, suspensions, one-way and two-way isolation, partitions,
 //     blocked or degraded links, slow or failing stores, and the loss of a host. Most rounds have fewer failures than replicas.
+//     Some let replicas fall behind, and then pause or cut off the others for up to 30 seconds.
 //   - Planned changes: rolling restarts, scaling, new node IDs and full restarts. One run in ten has only these.
 //
 // # What is checked
@@ -30,12 +34,15 @@
 //
 // # Excuses
 //
+// Unless the service is a cache, pauses and partitions alone excuse nothing. With three replicas on disk, no fault of a run does.
+//
 // An excuse is a period in which a shard may lose writes. It ends when sharded.Config.OnMissingData reports the shard, and
 // begins at one of these events. A report without one fails the run.
 //
 //   - The service is a cache, and all replicas of the shard have failed.
-//   - All replicas have failed, crashes may have destroyed those that were in sync, and Run accepts the loss, as an operator
-//     would. It does so for shards that still wait 30 seconds after the faults.
+//   - Run accepts a loss, as an operator would, for a shard that still waits 30 seconds after the faults. A replica must have
+//     been destroyed when all others had failed, because it may then have been the last one in sync. On disk, half of the
+//     replicas must have been destroyed.
 //   - The Store is in memory, and the last member stops.
 //
 // All replicas count as failed once faults of one round have hit as many owners as there are replicas, or one owner
@@ -45,9 +52,9 @@
 //
 // # Limits
 //
-// Run does not cover the loss of the quorum, Forget, an explicit Handover, hour-long absences or mixed releases. The
-// service must follow the rules of package sim. Simulated crashes happen only while a function is blocked, so they
-// never tear a write to Member.Disk.
+// Run does not cover the loss of the quorum, replicas that return after an accepted loss, Forget, an explicit Handover,
+// hour-long absences or mixed releases. The service must follow the rules of package sim. Simulated crashes happen only
+// while a function is blocked, so they never tear a write to Member.Disk.
 package shardedtest
 
 // Files:

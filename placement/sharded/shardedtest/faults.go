@@ -68,6 +68,9 @@ func (f *faults) beginRound() {
 		return
 	case 4, 5, 6:
 		failures = 1
+	case 7, 8:
+		f.soon(f.leaveStaleReplicas)
+		return
 	}
 	for range failures {
 		f.strike(f.crash, f.crash, f.crash, f.replace, f.pause, f.pause, f.suspend, f.cutOff, f.cutOneWay, f.partition)
@@ -141,6 +144,40 @@ func (f *faults) strikeOwners() {
 		f.referee.noteHarm(m.host, disturbed)
 		draw.One(f.rand, f.crash, f.crash, f.pause, f.cutOff)(m, f.between(2*time.Second, 18*time.Second).Round(time.Millisecond))
 	}
+}
+
+// leaveStaleReplicas lets replicas of the target miss some writes. As they return, the owners that have these become unreachable. No
+// data is destroyed, so only a cache may lose any.
+func (f *faults) leaveStaleReplicas() {
+	owners := f.members(func(m *Member) bool { return m.owns(f.target) })
+	if len(owners) == 0 {
+		return
+	}
+	one, d := draw.One(f.rand, owners...), f.between(8*time.Second, 18*time.Second).Round(time.Millisecond)
+	stale := []*Member{one}
+	if f.oneIn(2) {
+		f.isolate(one, d)
+	} else {
+		stale = f.members(func(m *Member) bool { return !m.service.Shards().HoldsShard(f.shardOf(f.target)) })
+		for _, m := range stale {
+			f.hangStore(m, d)
+		}
+	}
+	for i := range time.Duration(4) {
+		f.later(i*d/4, func() { f.load.burst(f.target, maxBurst) })
+	}
+	f.later(d, func() {
+		absence := f.between(10*time.Second, 30*time.Second).Round(time.Millisecond)
+		for _, m := range f.members(func(m *Member) bool { return m.owns(f.target) && !slices.Contains(stale, m) }) {
+			f.isolate(m, absence)
+		}
+	})
+}
+
+// isolate makes a member unreachable, and leaves its data intact.
+func (f *faults) isolate(m *Member, d time.Duration) {
+	f.referee.noteHarm(m.host, disturbed)
+	draw.One(f.rand, f.pause, f.cutOff)(m, d)
 }
 
 // noteTable notes that the table of a member has changed.
@@ -321,6 +358,14 @@ func (f *faults) slowStore(m *Member, d time.Duration) {
 	f.note("the store of %v takes up to %v for %v", m.Node, delay, d)
 	m.host.storeFault = storeFault{until: f.now() + d + delay, delay: delay}
 	f.later(d+delay, func() {})
+}
+
+// hangStore lets the calls of a member's Store wait until a time has passed, and then fail.
+func (f *faults) hangStore(m *Member, d time.Duration) {
+	f.note("the store of %v hangs for %v", m.Node, d)
+	f.referee.noteHarm(m.host, disturbed)
+	m.host.storeFault = storeFault{until: f.now() + d, hangs: true, refuses: func(string, bool) bool { return true }}
+	f.later(d, func() {})
 }
 
 // failStore makes a member's Store return errors, in one of four patterns.

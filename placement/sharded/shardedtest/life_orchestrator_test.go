@@ -35,7 +35,7 @@ func TestEachDeployment(t *testing.T) {
 	for i, d := range deployments {
 		for j, kind := range []string{"disk", "memory"} {
 			t.Run(d.name+"/"+kind, func(t *testing.T) {
-				small := shape{size: 3, seedNodes: 3, zones: 1, shards: 4, isOrchestrated: true, isInMemory: kind == "memory", waitsForData: true}
+				small := shape{size: 3, seedNodes: 3, zones: 1, shards: 4, isOrchestrated: true, isInMemory: kind == "memory", hasLifetimes: true}
 				l := newLife(t, testenv.Seed(uint64(2*i+j)), func(*life) shape { return small })
 				defer l.end()
 				orchestrator{l}.play(d)
@@ -49,8 +49,10 @@ var orchestrated = lifeKind{"ManyDeployments", (*life).anyOrchestratedShape, (*l
 func (l *life) anyOrchestratedShape() shape {
 	s := shape{
 		size: draw.One(l.random, 2, 3, 3, 3, 3, 4, 5), seedNodes: 2, zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4, 8),
-		isOrchestrated: true, isInMemory: l.isEvery(2), isBatched: l.oneIn(2), waitsForData: l.oneIn(2), isEphemeral: l.isEvery(6),
+		isOrchestrated: true, isInMemory: l.isEvery(2), isBatched: l.oneIn(2), isEphemeral: l.isEvery(6),
+		hasLifetimes: l.drawsLifetimes(),
 	}
+	s.isCache = !l.oneIn(2) && s.isInMemory
 	if l.isEvery(5) {
 		s.link = sim.Link{Latency: draw.One(l.random, 40*time.Millisecond, 75*time.Millisecond, 150*time.Millisecond), Spread: 20 * time.Millisecond}
 	}

@@ -73,19 +73,23 @@ func (p *program) open() (err error) {
 	return err
 }
 
+// config leaves each setting unset that the life does not need.
 func (p *program) config() sharded.Config {
 	l := p.l
 	config := sharded.Config{
-		Placement: placement.Config{Shards: l.shards, Copies: l.copies, Quorum: p.group},
+		Placement: placement.Config{Shards: l.shards},
 		Timeout:   l.timeout,
-		Cache:     l.isInMemory && !l.waitsForData,
+		Cache:     l.isCache,
 		OnMissingData: func(shards []int) {
 			if !l.hasLostMemory {
 				l.fail("%v misses the data of the shards %v", p, shards)
 			}
 		},
 	}
-	if l.isOrchestrated {
+	if l.copies != replicas {
+		config.Placement.Copies = l.copies
+	}
+	if l.hasLifetimes {
 		config.Lifetime = func(string, []byte) time.Duration { return keyLifetime }
 	}
 	if l.hasMassExpiry {

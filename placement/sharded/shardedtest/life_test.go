@@ -134,7 +134,9 @@ type shape struct {
 	size, seedNodes, zones, shards int
 	isBatched, hasMassExpiry       bool
 	// Only an orchestrated life is in memory, where it may be a cache, or have volumes that end with each stop.
-	isOrchestrated, isInMemory, waitsForData, isEphemeral bool
+	isOrchestrated, isInMemory, isCache, isEphemeral bool
+	// hasLifetimes: keys have a Config.Lifetime that is longer than the life.
+	hasLifetimes bool
 	// isTroubled: an orchestrated life meets faults. Only such a life has cluster state.
 	isTroubled, hasClusterState bool
 	// link is that between all hosts. Only an orchestrated life has another than the default.
@@ -142,6 +144,7 @@ type shape struct {
 }
 
 const (
+	// replicas is the default of Copies.
 	replicas = 3
 	// Large clusters and long absences take most of the CPU time, so only every n-th seed has them.
 	largeEvery   = 149
@@ -168,7 +171,10 @@ func (l *life) anyShape() shape {
 func newLife(t *testing.T, seed uint64, chooseShape func(*life) shape) *life {
 	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1))}
 	l.shape = chooseShape(l)
-	l.copies = min(replicas, l.size)
+	l.copies = replicas
+	if !l.isInMemory {
+		l.copies = min(replicas, l.size) // a pair with three replicas on disk confirms no write during a restart
+	}
 	l.leastCopies = l.copies
 	if l.link.Latency > 0 {
 		l.timeout = l.shortestTimeout()
@@ -203,6 +209,9 @@ func (s shape) shortestTimeout() time.Duration {
 }
 
 func (l *life) isEvery(n uint64) bool { return l.seed%n == n-1 }
+
+// drawsLifetimes is false for three seeds in seven, so that deployments also run on the defaults.
+func (l *life) drawsLifetimes() bool { return l.seed%7 < 4 }
 
 func (l *life) play() {
 	l.playEpisode(episode{"first start", (*life).firstStart})

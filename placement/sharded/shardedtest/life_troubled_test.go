@@ -31,7 +31,7 @@ var troubled = lifeKind{"ManyTroubledDeployments", (*life).anyTroubledShape, (*l
 func (l *life) anyTroubledShape() shape {
 	return shape{
 		size: draw.One(l.random, 2, 3, 3, 3, 3, 3, 4, 5), seedNodes: 2, zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4),
-		isOrchestrated: true, isTroubled: true, isBatched: l.oneIn(2), hasClusterState: l.isEvery(3),
+		isOrchestrated: true, isTroubled: true, isBatched: l.oneIn(2), hasClusterState: l.isEvery(3), hasLifetimes: l.drawsLifetimes(),
 	}
 }
 

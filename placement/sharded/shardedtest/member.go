@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/httproutes"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicacalls"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -124,7 +124,7 @@ func (m *Member) stop() {
 // acceptLoss lets the shards that wait at this member go on without their data.
 func (m *Member) acceptLoss() {
 	n := m.Node
-	method := path.Join("sharded", m.Config.Placement.Name, "begin")
+	method := replicacalls.Begin.Of(m.Config.Placement.Name)
 	n.Go(func() { _, _ = n.Call(n.Context(patience), method, nil, n.ID()) }) // the operator repeats it while a shard waits
 }
 

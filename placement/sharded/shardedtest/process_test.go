@@ -184,15 +184,12 @@ func (s settings) nodeConfig(web net.Addr) hearsay.Config {
 }
 
 func (s settings) startService(node *hearsay.Node) (*sharded.Service, http.Handler, error) {
-	group, err := quorum.Start(node, quorum.Config{Expect: len(processIDs)})
-	if err != nil {
+	if _, err := quorum.Start(node, quorum.Config{Expect: len(processIDs)}); err != nil {
 		return nil, nil, err
 	}
 	data := &texts{files: map[string][]byte{}}
 	store := sharded.Store(data)
-	config := sharded.Config{
-		Placement: placement.Config{Shards: processShards, Copies: 3, Quorum: group},
-	}
+	config := sharded.Config{Placement: placement.Config{Shards: processShards}}
 	if s.IsDurable {
 		store = durableTexts{data}
 		if err := openJournal(filepath.Join(s.Folder, s.ID+".journal"), data); err != nil {

@@ -26,7 +26,7 @@ type round struct {
 	elders []*host
 	// owners has, for each shard, the hosts that a leaseholder has counted among its owners.
 	owners [][]*host
-	// harms has the first harm of each kind to each host, in the order of time.
+	// harms is in the order of time.
 	harms []harm
 	// stoppedAt is when no member was left that stays, or 0.
 	stoppedAt time.Duration
@@ -90,11 +90,7 @@ func (w *referee) noteOwners(m *Member) {
 	}
 }
 
-func (w *referee) noteHarm(h *host, kind harmKind) {
-	if !slices.ContainsFunc(w.harms, func(known harm) bool { return known.host == h && known.kind == kind }) {
-		w.harms = append(w.harms, harm{h, kind, w.now()})
-	}
-}
+func (w *referee) noteHarm(h *host, kind harmKind) { w.harms = append(w.harms, harm{h, kind, w.now()}) }
 
 // noteStop notes the beginning of a planned stop.
 func (w *referee) noteStop(m *Member) {
@@ -120,35 +116,51 @@ func (w *referee) noteEnd(m *Member) {
 	w.faults.restart(m)
 }
 
-// exposure returns the time from which all in-sync replicas of a shard may be out of reach, and at least a number of them
-// destroyed. That takes as many failed owners as it has replicas, or one while no member is left untouched.
-func (w *referee) exposure(shard, leastDestroyed int) (since time.Duration, isExposed bool) {
-	touched, failed, gone := map[*host]bool{}, map[*host]bool{}, map[*host]bool{}
-	isUntouched := func(h *host) bool { return !touched[h] }
-	for _, harm := range w.harms {
-		touched[harm.host] = true
-		if harm.kind != changed && slices.Contains(w.owners[shard], harm.host) {
-			failed[harm.host] = true
-			if harm.kind == destroyed {
-				gone[harm.host] = true
-			}
-		}
-		hasNoneLeft := len(failed) >= w.Copies || len(failed) > 0 && !slices.ContainsFunc(w.elders, isUntouched)
-		if hasNoneLeft && len(gone) >= leastDestroyed {
+// exposure returns the time from which all in-sync replicas of a shard may be out of reach.
+func (w *referee) exposure(shard int) (since time.Duration, isExposed bool) {
+	for i, harm := range w.harms {
+		if w.leaveNoReplica(w.harms[:i+1], shard) {
 			return harm.at, true
 		}
 	}
 	return 0, false
 }
 
-// mayBeDestroyed reports whether all in-sync replicas of a shard may be gone for good.
+// leaveNoReplica reports whether some harms may have hit all in-sync replicas of a shard. That takes as many failed owners as it
+// has replicas, or one while no member is left untouched.
+func (w *referee) leaveNoReplica(harms []harm, shard int) bool {
+	touched, failed := map[*host]bool{}, map[*host]bool{}
+	for _, harm := range harms {
+		touched[harm.host] = true
+		if harm.kind != changed && slices.Contains(w.owners[shard], harm.host) {
+			failed[harm.host] = true
+		}
+	}
+	isAnyUntouched := slices.ContainsFunc(w.elders, func(h *host) bool { return !touched[h] })
+	if isAnyUntouched {
+		return len(failed) >= w.Copies
+	}
+	return len(failed) > 0
+}
+
+// mayBeDestroyed reports whether all in-sync replicas of a shard may be gone for good. The others must have failed by the time at
+// which the last one is destroyed: a replica that is in sync then outlasts any later pause or partition.
 func (w *referee) mayBeDestroyed(shard int) bool {
 	smallestSet := 1
 	if w.hosts[0].member.isDurable {
 		smallestSet = (w.Copies + 1) / 2
 	}
-	_, isExposed := w.exposure(shard, smallestSet)
-	return isExposed || w.stoppedAt != 0
+	gone := map[*host]bool{}
+	for i, harm := range w.harms {
+		if harm.kind != destroyed || !slices.Contains(w.owners[shard], harm.host) {
+			continue
+		}
+		gone[harm.host] = true
+		if len(gone) >= smallestSet && w.leaveNoReplica(w.harms[:i+1], shard) {
+			return true
+		}
+	}
+	return w.stoppedAt != 0
 }
 
 // noteReport handles sharded.Config.OnMissingData of a member. Each shard is excused until now, or ends the run.
@@ -171,7 +183,7 @@ func (w *referee) noteReport(m *Member, shards []int) {
 // earliestLoss returns the time from which a member may serve a shard without its data.
 func (w *referee) earliestLoss(m *Member, shard int) (from time.Duration, isPossible bool) {
 	var times []time.Duration
-	if since, isExposed := w.exposure(shard, 0); isExposed && m.isCache() {
+	if since, isExposed := w.exposure(shard); isExposed && m.isCache() {
 		times = append(times, since)
 	}
 	if w.stoppedAt != 0 {

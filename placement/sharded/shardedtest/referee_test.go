@@ -79,6 +79,8 @@ func TestReportOfMissingDataIsExcusedOrFails(t *testing.T) {
 		{"both owners crash", func(s scene) { s.crash(s.owner(0), s.owner(1)) }, false, false},
 		{"both owners crash, and the loss is accepted", func(s scene) { s.crash(s.owner(0), s.owner(1)); s.accept() }, false, true},
 		{"one owner crashes while the other is disturbed", func(s scene) { disturb(s, 1); s.crash(s.owner(0)); s.accept() }, false, true},
+		{"one owner crashes before the other is disturbed", func(s scene) { s.crash(s.owner(0)); disturb(s, 1); s.accept() }, false, false},
+		{"all members are partitioned", func(s scene) { s.faults.partition(s.owner(0), time.Hour); s.accept() }, false, false},
 		{"no Store is destroyed", func(s scene) { disturb(s, 0); disturb(s, 1); s.accept() }, false, false},
 		{"all members stop", func(s scene) {
 			for _, m := range s.members(anyMember) {

@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 40, "the number of seeds of TestManySeeds, for each number of copies")
+	seeds     = flag.Uint64("seeds", 40, "the number of seeds of TestManySeeds, for each profile")
 	firstSeed = flag.Uint64("first-seed", 100, "the first seed of TestManySeeds")
 	showsLog  = flag.Bool("log", false, "print the events of each simulation")
 )
@@ -24,22 +25,45 @@ func TestManySeeds(t *testing.T) {
 	checkSeeds(t, *firstSeed, *seeds)
 }
 
-// checkSeeds runs some seeds with one, two and three copies.
+// profile is a way to configure the service.
+type profile struct {
+	name    string
+	options func(seed uint64) shardedtest.Options
+}
+
+var profiles = []profile{
+	{"defaults", func(seed uint64) shardedtest.Options {
+		return shardedtest.Options{Seed: seed, Copies: 3, Start: func(m *shardedtest.Member) (shardedtest.Client, error) {
+			m.Config.Placement, m.Config.Cache = placement.Config{Shards: m.Config.Placement.Shards}, false
+			return variantOf(seed).start(m)
+		}}
+	}},
+	{"fewer-copies", func(seed uint64) shardedtest.Options {
+		return shardedtest.Options{Seed: seed, Copies: 1 + int(seed/4%2), Start: func(m *shardedtest.Member) (shardedtest.Client, error) {
+			m.Config.Cache = false
+			return variantOf(seed).start(m)
+		}}
+	}},
+	{"cache", func(seed uint64) shardedtest.Options {
+		return shardedtest.Options{Seed: seed, Start: func(m *shardedtest.Member) (shardedtest.Client, error) {
+			m.Config.Cache = true
+			return variant{isTyped: variantOf(seed).isTyped}.start(m)
+		}}
+	}},
+}
+
+// checkSeeds runs some seeds with each profile.
 func checkSeeds(t *testing.T, first, count uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a run keeps only a few MiB
-	for copies := 1; copies <= 3; copies++ {
-		t.Run(fmt.Sprint("copies", copies), func(t *testing.T) {
+	for _, p := range profiles {
+		t.Run(p.name, func(t *testing.T) {
 			var sum shardedtest.Summary
 			for i := range count {
 				seed := testenv.Seed(first + i)
-				options := shardedtest.Options{Seed: seed, Copies: copies, Start: variantOf(seed).start}
-				if *showsLog {
-					options.Log = os.Stdout
-				}
-				s, err := shardedtest.Run(options)
+				s, err := p.run(seed)
 				if err != nil {
-					t.Errorf("%v\n%+v; repeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run ManySeeds/copies%d -seeds 1 -first-seed %d",
-						err, variantOf(seed), copies, seed)
+					t.Errorf("%v\nrepeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run ManySeeds/%s -seeds 1 -first-seed %d",
+						err, p.name, seed)
 				}
 				sum = add(sum, s)
 			}
@@ -49,6 +73,18 @@ func checkSeeds(t *testing.T, first, count uint64) {
 			}
 		})
 	}
+}
+
+func (p profile) run(seed uint64) (shardedtest.Summary, error) {
+	options := p.options(seed)
+	if *showsLog {
+		options.Log = os.Stdout
+	}
+	s, err := shardedtest.Run(options)
+	if err == nil && p.name == "defaults" && variantOf(seed).isDurable && s.ExcusedKeys > 0 {
+		err = fmt.Errorf("seed %d: a run destroys at most one disk, which excuses nothing: %+v", seed, s)
+	}
+	return s, err
 }
 
 func add(a, b shardedtest.Summary) shardedtest.Summary {

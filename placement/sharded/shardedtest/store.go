@@ -15,6 +15,8 @@ type storeFault struct {
 	until time.Duration
 	// delay is the greatest time that a call takes.
 	delay time.Duration
+	// hangs makes each call take until the end of the fault instead.
+	hangs bool
 	// refuses reports whether a call for a key fails. It is nil for a Store that is only slow.
 	refuses func(key string, isWrite bool) bool
 	// refusesNotes makes half of the calls of SetNote fail.
@@ -63,8 +65,14 @@ func (s faultyStore) delay() storeFault {
 	if r.now() >= fault.until || s.member.service == nil { // no faults during Start, which would only have to be repeated
 		return storeFault{}
 	}
-	if fault.delay > 0 {
-		ctx, cancel := n.WithTimeout(context.Background(), r.between(fault.delay/10, fault.delay))
+	var d time.Duration
+	if fault.hangs {
+		d = fault.until - r.now()
+	} else if fault.delay > 0 {
+		d = r.between(fault.delay/10, fault.delay)
+	}
+	if d > 0 {
+		ctx, cancel := n.WithTimeout(context.Background(), d)
 		defer cancel()
 		_ = n.Await(ctx, func() bool { return false }) // a caller that cannot wait has no delay
 	}
