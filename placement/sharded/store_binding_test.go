@@ -314,7 +314,7 @@ func TestNewMemberWithWrongSettingsDoesNoHarm(t *testing.T) {
 	}
 }
 
-func TestEmptyMemberDrainsWhileShardsWaitForData(t *testing.T) {
+func TestEmptyMemberDrainsWhileShardsWaitForTheirData(t *testing.T) {
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	forAll(d.hosts, (*sim.Node).Crash)
 	d.disks = map[string]*simDisk{}
