@@ -51,8 +51,6 @@ type AnyNode interface {
 	Views(ctx context.Context) iter.Seq[*View]
 	// Events yields the events of the node.
 	Events(ctx context.Context, buffer int) iter.Seq[Event]
-	// Contact reports whether the node can rely on its view.
-	Contact() Contact
 	// WaitJoined waits until the node has joined.
 	WaitJoined(ctx context.Context) error
 	// WaitConverged waits until all live members have every change that this node has seen.

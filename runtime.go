@@ -122,3 +122,8 @@ func (secureSource) Uint64() uint64 {
 	_, _ = cryptorand.Read(b[:]) // it never returns an error
 	return binary.LittleEndian.Uint64(b[:])
 }
+
+func (n *Node) clocks() (membership.Instant, time.Time) {
+	now := time.Now()
+	return n.gossiper.At(now), now
+}

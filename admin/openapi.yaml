@@ -1879,7 +1879,7 @@ components:
         type: object
         required: [kind, nodes, problem, remedy]
         properties:
-          kind: {description: "A stable name, such as no_majority.", type: string}
+          kind: {description: "A stable name, such as view_not_current.", type: string}
           nodes: {$ref: "#/components/schemas/TextsOrNull"}
           problem: {type: string}
           remedy: {type: string}

@@ -96,16 +96,6 @@ groups:
           description: Run "hearsay doctor". Look for pauses and packet loss, on that node and on the voters.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
-      - alert: HearsayNoMajority
-        # For the gossip lease, which can be configured to hold shards without a majority.
-        expr: hearsay_findings{kind="no_majority"} > 0 unless on (job, instance) hearsay_library_value{name="shards_held"} > 0
-        for: 30s
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} lacks members for a majority, and holds no shards"
-          description: Run "hearsay doctor" on that node. It names the missing members, and the "hearsay forget" command to use if they are down.
-          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
-
       - alert: HearsayNoLeases
         expr: hearsay_findings{kind=~"gossip_lease|lease_without_quorum"} > 0
         for: 1m

@@ -36,7 +36,7 @@ const (
 // Tests and simulators call Step directly. Step is not safe for concurrent use,
 // and must not be called after Start. now must not decrease between calls.
 func (g *Gossiper) Step(now membership.Instant) error {
-	wall := g.cfg.WallClock() // first, because the lease takes a wall clock that is ahead of now for a suspension of the host
+	wall := g.cfg.WallClock() // first, so that both clocks show the same moment
 	g.counts.steps.Add(1)
 	defer g.releaseCallers()
 	g.runMailbox(now)

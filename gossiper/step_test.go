@@ -70,7 +70,7 @@ func TestStepPollsHandlesTicksSendsAndPublishesInOrder(t *testing.T) {
 	}
 }
 
-// Otherwise the lease would take a slow step for a suspension of the host, and the node would give up its shards.
+// The coordinator converts its deadlines into times for events, so both clocks must show the same moment.
 func TestSlowStepTicksWithTheWallClockOfItsStart(t *testing.T) {
 	clock := wall
 	r := newRig(t, func(cfg *gossiper.Config) { cfg.WallClock = func() time.Time { return clock } })

@@ -132,16 +132,16 @@ func (c *Coordinator) Table() *records.Table { return c.table }
 
 // Forget permanently removes a member that the view shows as dead, or that no member can reach. All members retire
 // its generation, and only a restart can bring it back. If the member is in the saved membership and has not
-// returned, this node stops counting it: see Shortfall. Forget reports whether there was such a member. It returns
+// returned, this node stops waiting for it. Forget reports whether there was such a member. It returns
 // false on an observer, which cannot inform the others.
 func (c *Coordinator) Forget(now Instant, id string) bool {
 	c.begin(now)
 	if c.stage == stageStopped || c.cfg.Observer {
 		return false
 	}
-	c.lease.presumedDead = slices.DeleteFunc(c.lease.presumedDead, func(other string) bool { return other == id })
+	c.views.presumedDead = slices.DeleteFunc(c.views.presumedDead, func(other string) bool { return other == id })
 	wasExpected := c.assessor.forget(id)
-	wasAwaited := c.lease.forgetSavedMember(id) || wasExpected
+	wasAwaited := c.saved.forget(id) || wasExpected
 	e := c.table.LookupID(id)
 	if e == nil {
 		return wasAwaited

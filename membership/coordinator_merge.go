@@ -3,7 +3,6 @@ package membership
 import (
 	"slices"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
 )
@@ -48,9 +47,6 @@ func (c *Coordinator) mergeRecords(from *sender) {
 			}
 			continue
 		case outcome.Has(records.AboutSelf):
-			if rec.Verdict != hearsayv1.VerdictNone {
-				c.lease.declaredDead()
-			}
 			c.own.handleRecord(c.views.withoutMinorityClaim(from, rec))
 			continue
 		}

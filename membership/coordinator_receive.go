@@ -174,9 +174,7 @@ func (c *Coordinator) identify(from *sender) {
 		c.massStart.noteBusy(from)
 		c.own.noteNeed(from)
 		c.greeter.noteEnvelope(c.massStart.busySeed, env.Sender)
-		if c.lease.noteFlags(from) {
-			c.prober.noteMiss()
-		}
+		c.ackWeight.noteEnvelope(from)
 	default:
 		c.detector.noteEnvelope(from)
 		c.examiner.noteNonMember(from)
@@ -193,7 +191,6 @@ func (c *Coordinator) handleAnswers(from *sender) {
 		c.handleChallenge(from)
 	}
 	if env.Ack != 0 {
-		c.lease.noteAnswer(from)
 		if !c.pace.MayContact(pace.SeveralNewPeers) {
 			c.massStart.noteAnswer(env.Sender, c.prober.roundTripOf(env))
 		}

@@ -28,8 +28,8 @@ func (c *Coordinator) Tick(now Instant, wall time.Time) Instant {
 	}
 	c.table.LimitCounters(records.CounterLimit(wall))
 	next := c.releaseOutsiders()
+	c.ackWeight.noteJoining()
 	if c.stage != stageStopped {
-		c.lease.publishLeaseUse()
 		for c.now >= c.prober.nextAt() {
 			o, isOver := c.prober.expire()
 			if !isOver {
@@ -66,7 +66,8 @@ func (c *Coordinator) Tick(now Instant, wall time.Time) Instant {
 	}
 	next = min(next, c.views.publish(wall))
 	next = min(next, c.checklist.step(wall))
-	next = min(next, c.lease.step(wall))
+	c.views.endPresumption()
+	c.saved.step()
 	next = min(next, c.calls.step())
 	c.tickAt = max(next, c.now+1)
 	return c.tickAt
@@ -134,7 +135,7 @@ func (c *Coordinator) beginPeriod() {
 	}
 	c.own.stepDuplicate()
 	c.address.startIfUnprobed()
-	c.views.reaper.step(c.Shortfall())
+	c.views.reaper.step()
 	c.state.collectTombstones()
 	c.updates.sweepStateMarks()
 	c.calls.sweep()

@@ -12,7 +12,7 @@ import (
 
 // This file lets a cluster span regions. The probe timeout is at most a quarter of the probe interval, and the round trip to a
 // distant member can be longer. So core.distances (rtt.Table) measures the round trips to each member and each zone, and the
-// functions here turn them into additional waits for the prober, the detector and the gossip lease. "Distance" means the lasting
+// functions here turn them into additional waits for the prober and the detector. "Distance" means the lasting
 // part of a round trip, as opposed to a passing delay by load or a pause.
 
 // RoundTrip returns the round trip to a member of the view, as hearsay.Node.RoundTrip describes it. Unlike all other
@@ -95,34 +95,9 @@ func (c *core) mayBeFar(e *records.Entry) bool {
 	return !isMeasured && e.Incarnation() > 0
 }
 
-// majorityWait returns how long to wait until more than half of the other members can have responded, given their distances.
-func (c *core) majorityWait() time.Duration {
-	peers := c.table.Peers()
-	if len(peers) == 0 {
-		return 0
-	}
-	roundTrips := make([]time.Duration, len(peers))
-	for i, e := range peers {
-		var isMeasured bool
-		roundTrips[i], isMeasured = c.longestRoundTrip(e)
-		if !isMeasured {
-			roundTrips[i], _ = c.distances.RoundTrip(e.Key(), e.Zone()) // the zone's median, not its slowest member
-		}
-	}
-	slices.Sort(roundTrips)
-	return c.waitFor(roundTrips[len(peers)/2])
-}
-
 // excessiveRoundTrip returns the round trip to the farthest zone if it is too long for the probe interval, and otherwise 0.
-//
-// The limit is lower if the node uses the gossip lease. After a lost ack, the lease continues only if two round trips fit into
-// one probe interval: the vain wait for that ack, and a probe of all members.
-func (c *core) excessiveRoundTrip(hasLease bool) time.Duration {
-	limit := c.cfg.ProbeInterval
-	if hasLease {
-		limit = limit * 2 / 5
-	}
-	if farthest := c.distances.Farthest(); farthest > limit {
+func (c *core) excessiveRoundTrip() time.Duration {
+	if farthest := c.distances.Farthest(); farthest > c.cfg.ProbeInterval {
 		return farthest
 	}
 	return 0

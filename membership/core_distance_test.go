@@ -1,26 +1,6 @@
 package membership
 
-import (
-	"testing"
-
-	"github.com/hearsay-gossip/hearsay/internal/protocol/rtt"
-)
-
-// A zone without a round trip counts as a period away, so the probe waits beyond the next regular one.
-func TestLeaseLearnsOfAMissingAnswerWithinAPeriod(t *testing.T) {
-	c := formed(t, 1, 3, func(cfg *Config) { cfg.Zone = cfg.ID })
-	n := c.nodes[0]
-	c.within(nextProbeTime, "no probe is pending", func() bool { return len(n.prober.probes) == 0 })
-	n.distances = rtt.Table{Period: period}
-	c.crash(c.nodes[1])
-	c.crash(c.nodes[2])
-	c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
-	turn, sentAt := n.prober.turn, n.prober.probes[0].attempts[0].sentAt
-	c.within(nextProbeTime, "the next period", func() bool { return n.prober.turn > turn })
-	if n.probeResults.ackMissedAt < sentAt {
-		t.Error("the answer to the next probe would extend the lease")
-	}
-}
+import "testing"
 
 func TestRoundTripsEndWithTheirProcessAndZone(t *testing.T) {
 	c := formed(t, 2, 3, func(cfg *Config) { cfg.Zone = cfg.ID })
@@ -59,20 +39,5 @@ func TestOneLateProbeShowsALongerRoute(t *testing.T) {
 	}
 	if wait := n.distanceWait(n.table.Lookup(other.key)); wait < roundTrip {
 		t.Errorf("the next probe waits for %v", wait)
-	}
-}
-
-// On long links, a late answer ends a sign of a split before the poll for it is won.
-func TestObsoletePollEndsNoLease(t *testing.T) {
-	c := formed(t, 4, 3, nil)
-	n := c.nodes[0]
-	n.WatchContact()
-	hasMajority := func() bool { return n.Lease().At(c.now, c.wall()).Majority }
-	c.within(catchUpPeriods*period, "the lease", hasMajority)
-	c.run(5*period, nil)
-	n.lease.majority.wonAt = 0
-	n.prober.noteMiss()
-	if n.Tick(c.now, c.wall()); !hasMajority() {
-		t.Error("the lease has ended before the new poll")
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // closedPorts is the detector's state for members whose host reports that nothing listens on their port. The process has then
 // almost certainly ended, so the view marks the member as Member.Unreachable at once, which stops requests to it. The verdict of
-// death still takes the pause tolerance, because a firewall can report the same for a process that runs and holds a lease.
+// death still takes the pause tolerance, because a firewall can report the same for a process that runs.
 //
 // A member becomes unreachable in either of two ways (core.isUnreachable):
 //

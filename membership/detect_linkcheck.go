@@ -162,7 +162,7 @@ func (t *linkCheck) mustTestBeforeReturn() bool {
 	if t.selfState != selfReturning {
 		return false
 	}
-	hasMissed := t.probeResults.ackMissedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
+	hasMissed := t.ackMissedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
 	canTest := !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1 // a request needs a helper and a target
 	return hasMissed && canTest
 }

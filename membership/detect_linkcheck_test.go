@@ -111,18 +111,16 @@ func TestLastMemberReturnsWhenItsViewIsAccepted(t *testing.T) {
 
 func TestLossyMemberReturnsIfItIsNeeded(t *testing.T) {
 	c := formed(t, 5502, 5, nil)
-	for _, n := range c.nodes {
-		n.WatchContact()
-	}
 	c.run(time.Minute, nil)
 	witness, lossy := c.nodes[0], c.nodes[1]
 	c.impair(lossy, 0.65, 0)
 	c.within(10*time.Minute, "it steps out", lossy.isOut)
-	if lossy.Lease().At(c.now, c.wall()).Majority {
-		t.Error("it has kept its lease")
-	}
 	c.crash(c.nodes[2])
 	c.crash(c.nodes[3])
+	if c.run(time.Minute, func() bool { return !lossy.isOut() }) {
+		t.Fatal("it has returned before any library needs it")
+	}
+	lossy.hints.NoteReturnNeeded()
 	c.run(5*time.Minute, nil)
 	returns := eventsOf[Returned](lossy)
 	if countAvailable(witness.View()) != 3 || len(returns) != 1 || returns[0].Reason != AbsencePacketLoss {

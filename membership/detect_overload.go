@@ -75,11 +75,8 @@ func (p *prober) noteOverload(delay time.Duration) {
 
 // overloadWait returns how long a probe must at least wait for its first ack before it asks helpers. distanceWait is the
 // time that the member's distance explains. Delays are measured beyond that time, so the two are added.
-//
-// A node with the gossip lease does not wait, because other nodes learn of a partition from its suspicions. Waiting would save no
-// handshakes either: after a missed ack, the lease probes all members.
 func (p *prober) overloadWait(distanceWait time.Duration) time.Duration {
-	if !p.needsHandshakes() || p.servesLease {
+	if !p.needsHandshakes() {
 		return 0
 	}
 	period := p.cfg.ProbeInterval

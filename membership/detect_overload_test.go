@@ -49,19 +49,6 @@ func TestGrowingDelayAsksNoHelpers(t *testing.T) {
 	}
 }
 
-func TestNodeWithALeaseAsksHelpersWithoutWaiting(t *testing.T) {
-	c := leasedWithPartners(t, 5604, minForHandshakes)
-	n, silent, hasAsked := c.nodes[0], c.nodes[1], false
-	c.spy = func(from *testNode, out Outbound, _ int) {
-		hasAsked = hasAsked || from == n && out.Envelope.ProbeRequest != nil
-	}
-	c.isolate(silent)
-	n.begin(c.now)
-	n.prober.start(n.livePeer(silent.key))
-	c.step(n)
-	c.within(period/10, "an indirect probe", func() bool { return hasAsked })
-}
-
 func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
 	testenv.Slow(t)
 	p := &largeClusterWithPartners(t, 5600).nodes[0].prober

@@ -78,8 +78,6 @@ type prober struct {
 	links linkLog
 	// delays records how late recent responses were, which tells of overload (detect_overload.go).
 	delays recentDelays
-	// servesLease is true once Coordinator.WatchContact has turned the gossip lease on. Overload then delays no probe.
-	servesLease bool
 }
 
 // pendingProbe is a probe that has started and has no outcome yet.
@@ -113,8 +111,6 @@ type pendingProbe struct {
 	distanceWait time.Duration
 	// distantAnswerAt is when the last response that distance delays beyond its round should have arrived, or 0 if none is that slow.
 	distantAnswerAt Instant
-	// isFar is true if the first ack gets more than half a probe interval because of distance.
-	isFar bool
 	// isSingleRound is true if the member is so far away that three rounds would outlast the pause tolerance. The probe then
 	// sends all its attempts in one round, while it waits for the helpers.
 	isSingleRound bool
@@ -158,22 +154,7 @@ func (a probeAttempt) isAckedBy(env *hearsayv1.Envelope) bool {
 }
 
 // beginPeriod starts the report of a new probe interval.
-func (p *prober) beginPeriod() {
-	p.report = suspicion.Report{}
-	p.noteOverdue()
-}
-
-// noteOverdue counts the first ack of a distant member as missed once it has taken more than half a probe interval, although
-// the probe goes on waiting. The gossip lease takes a missed ack as a sign of a partition. It must have that sign before
-// the next regular probe can extend the lease, however far away the member is.
-func (p *prober) noteOverdue() {
-	for i := range p.probes {
-		probe := &p.probes[i]
-		if probe.isFar && probe.attemptCount == 1 && p.now.Sub(probe.attempts[0].sentAt) > p.cfg.ProbeInterval/2 {
-			p.noteMiss()
-		}
-	}
-}
+func (p *prober) beginPeriod() { p.report = suspicion.Report{} }
 
 // nextAt returns the time at which expire has work next, or Never.
 func (p *prober) nextAt() Instant {
@@ -218,15 +199,13 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 		// pace lengthens the wait while many nodes are starting.
 		wait = p.pace.Wait(pace.ForFirstAck, timeout)
 	}
-	firstWait := p.firstDistanceWait(e)
 	probe := pendingProbe{
 		Outcome:         suspicion.Outcome{Subject: e.Subject()},
 		address:         to.address,
 		network:         to.network,
-		deadline:        p.now.Add(max(wait, firstWait)),
+		deadline:        p.now.Add(max(wait, p.firstDistanceWait(e))),
 		timeout:         timeout,
 		distanceWait:    p.distanceWait(e),
-		isFar:           firstWait > p.cfg.ProbeInterval/2,
 		isSingleRound:   p.distanceWait(e) > p.rtt.MaxTimeout(),
 		retryAt:         Never,
 		mayBeOverloaded: !e.Accused(),
@@ -235,7 +214,6 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 	if p.mayBeFar(e) {
 		probe.distantAnswerAt = p.now.Add(p.waitFor(p.cfg.ProbeInterval))
 	}
-	p.probeResults.distanceWait = firstWait
 	p.stats.ProbesSent++
 	p.report.Sent++
 	p.sendAttempt(&probe, to)
@@ -389,8 +367,8 @@ func (p *prober) isProbing(address netip.AddrPort) bool {
 		slices.ContainsFunc(p.relayed, func(r relayedProbe) bool { return r.address == address })
 }
 
-// noteMiss records that a response did not come in time. The gossip lease and the linkCheck react to that.
-func (p *prober) noteMiss() { p.probeResults.ackMissedAt = p.now }
+// noteMiss records that a response did not come in time. The linkCheck and the gossip of member state react to that.
+func (p *prober) noteMiss() { p.ackMissedAt = p.now }
 
 // probeIndirectly starts the second half of a round. It reports false if there is nothing to wait for: the member is no longer
 // live, or neither this node nor any helper shares a network with it.

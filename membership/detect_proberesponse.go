@@ -55,10 +55,6 @@ func (p *prober) noteDirectAck(probe *pendingProbe, attempt int, from *sender) {
 	if subject := p.livePeer(probe.Subject.Key); subject != nil {
 		p.peers.noteAnswerVia(subject, from.in.Network)
 	}
-	// The ack extends the gossip lease only if both member tables are equal, or a recent change explains the difference.
-	if p.agrees(from.envelope.Digest) || p.isChanging() {
-		p.probeResults.answeredAt = max(p.probeResults.answeredAt, sentAt)
-	}
 	p.rtt.Observe(p.now.Sub(sentAt))
 	p.noteRoundTrip(probe.Subject.Key, sentAt)
 	isFirstAttemptLost := attempt > 0

@@ -77,11 +77,11 @@ package membership
 //	join*, leave*  seeds, joining, reconnecting and leaving
 //	own_*          this node's record, and its return after being declared dead
 //	partition_*    isolation and recovery; read the state machine in internal/partition/machine.go first
-//	view*          views, their freshness, and when they are published
-//	lease*         whether the node is in contact with a majority
+//	view*          views, their freshness, when they are published, and the saved membership
 //	call_*         the application's RPCs
 //	massstart*     signs of a mass start, for internal/pace, and the end of the wait for a busy seed
 //	examiner.go    facts for hearsay doctor
+//	release06.go   flags that only the previous release needs
 //	inside.go      access for other packages of this module
 //
 // config*.go, event.go and stats.go have the public settings, events and counters.

@@ -65,7 +65,7 @@ type Connectivity struct {
 	// IsHalved reports whether half of the members or more have died within 600 probe intervals, and are not back.
 	IsHalved bool
 	// IsLossy reports whether the link of this node loses most packets, while other members reach each other. The node
-	// gives up its work meanwhile, unless it has Config.QuickReturn or the others need it for a majority.
+	// gives up its work meanwhile, unless it has Config.QuickReturn or the others cannot do without it.
 	IsLossy bool
 }
 
@@ -97,8 +97,7 @@ type Condition struct {
 	// LossPercent is the share of this node's probes in the last 120 probe intervals that had to be repeated, although the member
 	// runs. It is 0 if the share is below 20 percent, or if nearly all repeated probes went to one member.
 	LossPercent int
-	// ExcessiveRoundTrip is the usual round trip to the farthest zone if it exceeds ProbeInterval, or 0.4 times that
-	// with WatchContact. Otherwise it is 0.
+	// ExcessiveRoundTrip is the usual round trip to the farthest zone if it exceeds ProbeInterval. Otherwise it is 0.
 	ExcessiveRoundTrip time.Duration
 	// SilentSeeds has the seeds that have never answered, although the node has asked them again.
 	SilentSeeds []netip.AddrPort
@@ -108,8 +107,6 @@ type Condition struct {
 	Claimant netip.AddrPort
 	// Unconfirmed has the sorted IDs of the members for whose confirmation AwaitConverged is still waiting.
 	Unconfirmed []string
-	// Shortfall is the result of Coordinator.Shortfall.
-	Shortfall *Shortfall
 	// Lacked has the sorted IDs of the members whose absence keeps the view from being current.
 	// It is empty if the view will become current without them.
 	Lacked []string
@@ -122,7 +119,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	c.begin(now)
 	found := Condition{
 		Connectivity: c.Connectivity(), ProbeInterval: c.cfg.ProbeInterval, PauseTolerance: c.cfg.PauseTolerance,
-		Unreached: make(map[string]netip.AddrPort), Shortfall: c.Shortfall(), Fallbacks: c.peers.routes.reported(),
+		Unreached: make(map[string]netip.AddrPort), Fallbacks: c.peers.routes.reported(),
 	}
 	if c.selfState == selfReturning {
 		found.ReturnIn = max(0, c.own.delay.liveAt.Sub(c.now))
@@ -162,7 +159,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		found.LossPercent = c.link.lossPercent
 		found.ReturnIn = 0
 	}
-	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isWatched)
+	found.ExcessiveRoundTrip = c.excessiveRoundTrip()
 	found.Lacked, found.LackedBy = c.assessor.lacked()
 	found.Unconfirmed = c.checklist.unconfirmed()
 	_, found.Differing = c.agreement.compareDigests(c.now)

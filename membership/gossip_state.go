@@ -72,7 +72,7 @@ func (c *broadcaster) stateLimits() (limit, full int) {
 
 // seesPacketLoss reports whether a probe has lately remained unanswered.
 func (c *broadcaster) seesPacketLoss() bool {
-	return c.probeResults.ackMissedAt != 0 && c.probeResults.ackMissedAt > c.afterPeriods(-lossPeriods)
+	return c.ackMissedAt != 0 && c.ackMissedAt > c.afterPeriods(-lossPeriods)
 }
 
 // pushInZone sends the waiting state to count members of this node's zone. One is a successor, which follows this node in the order

@@ -12,7 +12,7 @@ import (
 //
 // A joining node copies only the live members from another node's table. Without the relay, a dead member would be forgotten once
 // all others have restarted. But it may be running on the other side of a partition, and this side could then mistake itself for
-// the majority (lease.go).
+// the majority (partition_side.go).
 //
 // The Coordinator calls sendDead when it first sees a new member. So that not all members send the same list, they are ordered on a
 // ring by their keys (the hashes of their IDs), and only the new member's predecessors send it.

@@ -162,17 +162,16 @@ func TestNodeRestartsAtAnotherAddress(t *testing.T) {
 
 // withLoneProcess calls test for 200 seeds with a cluster of count members, and a process that has started alone
 // with the ID of the last one. Each of the two has the greater generation in about half of the runs, and has
-// written state. The lone process holds a lease.
+// written state.
 func withLoneProcess(t *testing.T, count int, takeover bool, test func(c *cluster, first, second *testNode)) {
 	for seed := range uint64(200) {
 		c := formed(t, 5000+seed, count, nil)
 		first := c.nodes[count-1]
 		c.write(first, field(1, "", "first"))
 		second := c.again(first, takeover)
-		second.WatchContact()
 		c.write(second, field(1, "", "second"))
 		c.run(period, nil)
-		if !second.shows(second) || !second.Lease().At(c.now, c.wall()).Majority {
+		if !second.shows(second) || second.View().Len() != 1 {
 			t.Fatal("the second process is no cluster of its own")
 		}
 		test(c, first, second)
@@ -229,7 +228,7 @@ func TestLoneProcessWithAUsedIDIsRefused(t *testing.T) {
 				c.within(test.limit, "the second process stops", func() bool { return second.isRefusedBy(first) })
 				c.loss = 0
 				c.run(2*pauseTolerance, nil)
-				if first.Stopped() || first.Generation() != generation || second.Lease().At(c.now, c.wall()).Majority {
+				if first.Stopped() || first.Generation() != generation {
 					t.Fatalf("the first process has stopped: %v, and has generation %v after %v", first.Stopped(), first.Generation(), generation)
 				}
 				if test.loss == 0 && !c.allHold(first, "first") {

@@ -894,7 +894,7 @@ func TestMemberOfALargeClusterAsksItsColdSeedInEachPeriod(t *testing.T) {
 
 // Two seeds start at once. The first answers the second that it has not joined, and then each begins a cluster with
 // other nodes.
-func TestClustersOfAColdStartMergeWithinTheLag(t *testing.T) {
+func TestClustersOfAColdStartMergeBeforeTheirViewsAreCurrent(t *testing.T) {
 	for seed := range uint64(20) {
 		c := newCluster(t, 9000+seed)
 		c.start(c.config(0), addressOf(2)) // that node does not run yet
@@ -908,7 +908,7 @@ func TestClustersOfAColdStartMergeWithinTheLag(t *testing.T) {
 			t.Fatalf("the second seed sees %d members, want a cluster of 2", second.View().Len())
 		}
 		c.cut = nil
-		c.within(lagPeriods*period-period/2, "one cluster", func() bool { return c.allSee(4, StatusUp) })
+		c.within(coldPeriods*period-period/2, "one cluster", func() bool { return c.allSee(4, StatusUp) })
 	}
 }
 

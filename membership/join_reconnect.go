@@ -28,6 +28,8 @@ const (
 	maxReconnects = 2.0
 	// maxColdSeeds limits the seeds that a node contacts in each probe interval of a cold start, when the seeds are starting too.
 	maxColdSeeds = 8
+	// coldPeriods is for how many probe intervals it does so.
+	coldPeriods = foundingPeriods - 1
 )
 
 // reconnectTarget is a node that reconnect may try. Exactly one field is set.
@@ -48,9 +50,8 @@ func (l *lifecycle) reconnect() {
 	if len(targets) == 0 {
 		return
 	}
-	// Seeds that start together can begin several clusters, each of which would take itself for the majority. They must merge
-	// before their members act on that belief (the gossip lease, lease.go), which is after Contact.Lag. So in a cold start the
-	// seeds are contacted every time, and not at random.
+	// Seeds that start together can begin several clusters. They must merge before their views become current, which is after
+	// foundingPeriods. So in a cold start the seeds are contacted every time, and not at random.
 	for _, target := range targets[:min(len(targets), maxColdSeeds)] {
 		if l.now < l.joining.coldUntil && target.seed != nil && target.seed.lastAt != l.now {
 			l.contactSeed(target.seed)

@@ -81,9 +81,8 @@ func (c *Coordinator) Rejoin(now Instant, addresses []netip.AddrPort) {
 	r.kind = requestToRejoin
 	if c.stage == stageNew {
 		r.kind = requestAfterRestart
-		// The lease (lease.go) decides whether this node is in contact with a majority, and waits for the saved members too.
-		c.lease.saved.addresses = slices.Clone(addresses)
-		c.lease.beginWaitForSaved()
+		c.saved.addresses = slices.Clone(addresses)
+		c.saved.beginWait()
 	}
 }
 

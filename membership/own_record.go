@@ -62,7 +62,7 @@ type ownRecord struct {
 	absence Absence
 	// delay determines how long the state selfReturning lasts.
 	delay returnDelay
-	// need tells whether the cluster cannot wait for the end of the delay.
+	// need tells whether a member cannot wait for the end of the delay.
 	need returnNeed
 
 	// leaveMark selects the status that the node publishes when it leaves.

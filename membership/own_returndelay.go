@@ -123,29 +123,29 @@ func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
 	return d.liveAt, true
 }
 
-// returnNeed tells a node that delays its return whether the cluster lacks a majority for the gossip lease (lease.go) without it.
-// Members say in each envelope if they have no established majority. That is normal for a moment, so the node follows one such
-// member to see whether it lasts.
+// returnNeed tells a node that delays its return whether another member has too few members for a current view without it.
+// Members say so in each envelope. That is normal for a moment after a partition, so the node follows one such member to see
+// whether it lasts.
 type returnNeed struct {
 	// key identifies the member that the node follows, or is 0.
 	key uint64
-	// since is the time of the first envelope in the member's unbroken series of envelopes without a majority.
+	// since is the time of the first envelope in the member's unbroken series of such envelopes.
 	since Instant
 	// lastAt is the time of the latest envelope in that series.
 	lastAt Instant
 }
 
-// needPeriods is the number of probe intervals within which a member establishes its majority, if enough members are live.
-const needPeriods = catchUpPeriods + lagPeriods
+// needPeriods is the number of probe intervals within which a member finds the others, if enough of them are live.
+const needPeriods = catchUpPeriods + foundingPeriods
 
-// noteNeed notes what a live member says about its majority.
+// noteNeed notes whether a live member says that it lacks members.
 func (o *ownRecord) noteNeed(from *sender) {
 	n, key := &o.need, from.envelope.Sender
-	lacksMajority := from.entry.OwnStatus() == StatusUp && hasFlag(from, hearsayv1.EnvelopeFlagMinority|hearsayv1.EnvelopeFlagNewcomer)
+	lacksMembers := from.entry.OwnStatus() == StatusUp && hasFlag(from, hearsayv1.EnvelopeFlagLacksMembers)
 	switch {
-	case o.selfState != selfReturning, key == n.key && !lacksMajority:
+	case o.selfState != selfReturning, key == n.key && !lacksMembers:
 		*n = returnNeed{}
-	case !lacksMajority: // says nothing about the member that the node follows
+	case !lacksMembers: // says nothing about the member that the node follows
 	case n.key == 0 || n.lastAt < o.afterPeriods(-needPeriods):
 		*n = returnNeed{key: key, since: o.now, lastAt: o.now}
 	case key == n.key:
@@ -154,9 +154,9 @@ func (o *ownRecord) noteNeed(from *sender) {
 }
 
 // isNeeded reports whether the node must return without further delay. The delay protects work that other members have
-// taken over. It would only prolong an outage if they are all gone, have no majority, or are too few for the replicas of a
-// sharded service, which that service reports through the hints.
+// taken over. It would only prolong an outage if they are all gone, are too few for a current view, or are too few for the
+// replicas of a sharded service, which that service reports through the hints.
 func (o *ownRecord) isNeeded() bool {
-	lacksMajority := o.need.lastAt.Sub(o.need.since) >= needPeriods*o.cfg.ProbeInterval
-	return len(o.table.Peers()) == 0 || lacksMajority || o.hints.isReturnNeeded
+	isLacked := o.need.lastAt.Sub(o.need.since) >= needPeriods*o.cfg.ProbeInterval
+	return len(o.table.Peers()) == 0 || isLacked || o.hints.isReturnNeeded
 }

@@ -1,6 +1,10 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/membership/internal/partition"
+import (
+	"maps"
+
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
+)
 
 // majority notices when the view has fewer live members than have died recently, for the event MajorityLost. The same count
 // tells whether the node may speak for the cluster (partition_side.go). It depends only on the changes of the view, which
@@ -35,9 +39,9 @@ func (m *majority) statusChanged(id string, from, to Status, now, declaredAt Ins
 func (m *majority) step(since Instant, live int) (hasChanged bool) {
 	wasLost := m.isLost
 	if !wasLost {
-		m.deaths.expire(forEvent, since)
+		m.deaths.expire(since)
 	}
-	dead, _ := m.deaths.count(forEvent)
+	dead, _ := m.deaths.count()
 	if live > m.peak || dead == 0 {
 		m.peak = live
 	}
@@ -64,7 +68,7 @@ func (m *majority) isOutnumbered(v *View, suspects int, isSuspect func(id string
 	if m.lostOf > 0 {
 		return true
 	}
-	dead, smallestDead := m.deaths.count(forEvent)
+	dead, smallestDead := m.deaths.count()
 	side := partition.Count{Answering: v.Len() - suspects, Suspect: suspects, Dead: dead, Expected: m.peak}.Side()
 	if side != partition.Half {
 		return side == partition.Smaller
@@ -83,24 +87,14 @@ func (m *majority) event(live int) MajorityLost {
 
 // deathList has the members that the view shows as dead, by ID. Members that have left are not listed, because they cannot
 // run behind a partition.
-//
-// Two readers count these deaths: majority, and the voterSet, which has the members of which the gossip lease (lease.go)
-// needs a majority. Each death has one time per reader, at the indexes forEvent and forLease. A time is Never if the death does not
-// count for that reader. The readers differ in the error that they must avoid:
-//
-//	                                majority, for MajorityLost      voterSet, for the gossip lease
-//	must not                        raise a false alarm             let both sides of a partition win
-//	counts for the node             the members that it shows       the members that answer it
-//	two equal halves                neither is lost                 the one without the smallest ID loses
-//	dead before the node knew them  do not count                    count: they may run behind a partition
-//	replaced by new members         do not count                    count
-type deathList map[string][2]Instant
+type deathList map[string]death
 
-// The readers of a deathList.
-const (
-	forEvent = iota
-	forLease
-)
+type death struct {
+	// at is when the view showed the death, or the time of the verdict if isInherited is true.
+	at Instant
+	// isInherited is true if the member was dead before the node knew it. That is no loss for this node.
+	isInherited bool
+}
 
 // recentPeriods is how long a death counts, in probe intervals. When 10 of 512 members are cut off, they need 110 intervals to
 // notice all deaths. Deaths that are much further apart have another cause, such as a cluster that replaces its members.
@@ -112,45 +106,29 @@ func (l deathList) note(id string, from, to Status, now, declaredAt Instant) {
 	case to != StatusDead || from == StatusLeaving:
 		delete(l, id)
 	case from.Live():
-		l[id] = [2]Instant{forEvent: now, forLease: declaredAt}
-	case from != StatusDead: // the member was dead before the node knew it
-		l[id] = [2]Instant{forEvent: Never, forLease: declaredAt}
+		l[id] = death{at: now}
+	case from != StatusDead:
+		l[id] = death{at: declaredAt, isInherited: true}
 	}
 }
 
-// renew dates a death to now, for the readers that count it.
+// renew dates a listed death to now.
 func (l deathList) renew(id string, now Instant) {
-	at, isListed := l[id]
-	if !isListed {
-		return
+	if d, isListed := l[id]; isListed {
+		d.at = now
+		l[id] = d
 	}
-	for reader := range at {
-		at[reader] = max(at[reader], now)
-	}
-	l[id] = at
 }
 
-// expire makes one reader forget the deaths before a time, and reports whether there were any.
-func (l deathList) expire(reader int, before Instant) (hasChanged bool) {
-	for id, at := range l {
-		if at[reader] >= before {
-			continue
-		}
-		hasChanged = true
-		at[reader] = Never
-		if at[forEvent] == Never && at[forLease] == Never {
-			delete(l, id)
-		} else {
-			l[id] = at
-		}
-	}
-	return hasChanged
+// expire forgets the deaths before a time.
+func (l deathList) expire(before Instant) {
+	maps.DeleteFunc(l, func(_ string, d death) bool { return d.at < before })
 }
 
-// count returns the number of deaths that count for one reader, and the smallest of their IDs.
-func (l deathList) count(reader int) (count int, smallestID string) {
-	for id, at := range l {
-		if at[reader] == Never {
+// count returns the number of deaths that the node has seen happen, and the smallest of their IDs.
+func (l deathList) count() (count int, smallestID string) {
+	for id, d := range l {
+		if d.isInherited {
 			continue
 		}
 		count++
@@ -164,7 +142,7 @@ func (l deathList) count(reader int) (count int, smallestID string) {
 // countUnseen returns the number of members in a view that were dead before the node knew them, or have died long ago.
 func (l deathList) countUnseen(v *View) (count int) {
 	for m := range v.gone.All() {
-		if at, isListed := l[m.ID()]; m.status == StatusDead && (!isListed || at[forEvent] == Never) {
+		if d, isListed := l[m.ID()]; m.status == StatusDead && (!isListed || d.isInherited) {
 			count++
 		}
 	}
@@ -173,8 +151,8 @@ func (l deathList) countUnseen(v *View) (count int) {
 
 // countInherited returns the number of members that were declared dead since a time, but before the node knew them.
 func (l deathList) countInherited(since Instant) (count int) {
-	for _, at := range l {
-		if at[forEvent] == Never && at[forLease] >= since {
+	for _, d := range l {
+		if d.isInherited && d.at >= since {
 			count++
 		}
 	}

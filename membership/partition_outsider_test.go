@@ -79,9 +79,7 @@ func splitWithCrashedSeed(t *testing.T, seed uint64) (c *cluster, isolated *test
 func (c *cluster) restartSeed(seeds ...netip.AddrPort) *testNode {
 	cfg := c.config(0)
 	cfg.Seed[0] = c.rng.Uint64()
-	seed := c.start(cfg, seeds...)
-	seed.WatchContact() // the lease forgets old deaths
-	return seed
+	return c.start(cfg, seeds...)
 }
 
 // healWithoutDeaths ends a split, and fails if the larger side then shows one of its own members as dead.
@@ -247,7 +245,6 @@ func TestNodeThatMergesWithTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
 		c, isolated, otherSide := splitWithCrashedSeed(t, 4810)
 		c.cut = splitOff(isolated.at, addressOf(5))
 		other := c.start(c.config(5))
-		other.WatchContact()
 		c.run(10*period, nil)
 		c.requestJoin(other, isolated.at)
 		c.run(lasts, nil)

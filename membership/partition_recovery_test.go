@@ -203,12 +203,12 @@ func TestNodeThatWasCutOffTrustsAWitness(t *testing.T) {
 	}
 }
 
-// returnBesideASuspect ends a blackout while a member is paused, for less than the tolerance. A new member joins, which has no
+// A blackout ends while a member is paused, for less than the tolerance. A new member joins, which has no
 // doubt about its view. A former one must rely on its own when that has the paused member again, and not before.
-func returnBesideASuspect(t *testing.T, reliesOnView func(*cluster, *testNode) bool) {
-	t.Helper()
+func TestViewIsStaleWhileAMemberIsUnconfirmed(t *testing.T) {
 	const tolerance = 30 * period
-	c := formed(t, 4822, 5, func(cfg *Config) { cfg.PauseTolerance = tolerance }).withLeases()
+	c := formed(t, 4822, 5, func(cfg *Config) { cfg.PauseTolerance = tolerance })
+	c.run(catchUpPeriods*period, nil)
 	n, paused := c.nodes[1], c.nodes[2]
 	c.cut = func(_, _ netip.AddrPort) bool { return true }
 	c.run(10*tolerance, nil)
@@ -216,19 +216,10 @@ func returnBesideASuspect(t *testing.T, reliesOnView func(*cluster, *testNode) b
 	c.cut = nil
 	c.within(tolerance, "the member is suspect", n.table.Lookup(paused.key).Accused)
 	c.start(c.config(5), addressOf(0))
-	c.within(2*tolerance, "the node relies on its view", func() bool { return reliesOnView(c, n) })
+	c.within(2*tolerance, "the node relies on its view", func() bool { return n.View().Freshness == FreshnessCurrent })
 	if status := n.View().status(paused.cfg.ID); !status.Live() {
 		t.Errorf("the node relies on a view in which a running member is %v", status)
 	}
-}
-
-// With it, the node would take the shards of a member that may run.
-func TestNoLeaseWhileAMemberIsUnconfirmed(t *testing.T) {
-	returnBesideASuspect(t, func(c *cluster, n *testNode) bool { return c.contact(n).Majority })
-}
-
-func TestViewIsStaleWhileAMemberIsUnconfirmed(t *testing.T) {
-	returnBesideASuspect(t, func(_ *cluster, n *testNode) bool { return n.View().Freshness == FreshnessCurrent })
 }
 
 func TestRollCallIsLimited(t *testing.T) {
@@ -266,7 +257,8 @@ func TestRollCallIsLimited(t *testing.T) {
 }
 
 func TestDeathsAfterALongBlackoutCountFromTheirVerdicts(t *testing.T) {
-	c := leased(t, 4823, 5)
+	c := formed(t, 4823, 5, nil)
+	c.run(catchUpPeriods*period, nil)
 	c.cut = func(_, _ netip.AddrPort) bool { return true }
 	c.run(recentPeriods*period+time.Minute, nil)
 	c.cut = func(from, to netip.AddrPort) bool {
@@ -278,9 +270,7 @@ func TestDeathsAfterALongBlackoutCountFromTheirVerdicts(t *testing.T) {
 	}
 	c.run(5*period, nil)
 	c.cut = splitOff(addressOf(0), addressOf(1))
-	if c.run(2*time.Minute, func() bool { return c.contact(c.nodes[0]).Majority && c.contact(c.nodes[3]).Majority }) {
-		t.Error("both sides have the majority")
-	}
+	c.run(2*time.Minute, nil)
 	if !c.nodes[0].views.majority.isLost {
 		t.Error("the smaller side has not lost the majority")
 	}

@@ -83,7 +83,7 @@ func (v *viewPublisher) shownDeadFor(key uint64) uint32 {
 	e := v.table.Lookup(key)
 	// While deathDeferredUntil is set, the view holds the death back from the application.
 	isShownDead := e != nil && !e.Live() && v.trackingOf(key).deathDeferredUntil == 0
-	if !isShownDead || !v.speaksForMajority() {
+	if !isShownDead || !v.speaksForMajority() || len(v.presumedDead) > 0 {
 		return 0
 	}
 	return uint32(min(max(v.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
@@ -116,4 +116,15 @@ func (v *viewPublisher) renewUnreached() {
 			v.majority.deaths.renew(e.ID(), v.now)
 		}
 	}
+}
+
+// endPresumption empties presumedDead once the node has a peer again. These deaths then count as if they had happened now.
+func (v *viewPublisher) endPresumption() {
+	if len(v.table.Peers()) == 0 {
+		return
+	}
+	for _, id := range v.presumedDead {
+		v.majority.deaths.renew(id, v.now)
+	}
+	v.presumedDead = nil
 }

@@ -32,6 +32,7 @@ func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {
 	if err != nil {
 		return err
 	}
+	c.announcePlacement(changes)
 
 	if c.cfg.StartsUnhealthy && hasHealth(changes) && healthIn(c.state.own) != HealthUnhealthy {
 		// The node has become healthy for the first time, so its record must stop saying that it starts unhealthy.

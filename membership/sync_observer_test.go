@@ -26,7 +26,6 @@ func (c *cluster) startSuccessors() (nodes []*testNode) {
 		cfg := c.config(i)
 		cfg.ID = fmt.Sprint("new-", i)
 		nodes = append(nodes, c.start(cfg, addressOf(0)))
-		nodes[i].WatchContact()
 	}
 	return nodes
 }
@@ -49,8 +48,8 @@ func TestObserverGivesUpTheViewOfAClusterThatHasEnded(t *testing.T) {
 		c.run(time.Minute, nil)
 		successors, most := c.startSuccessors(), 0
 		c.run(30*time.Second, func() bool { most = max(most, observer.View().Len()); return false })
-		if most != 2 || observer.View().Hash != successors[0].View().Hash || len(c.withMajority()) != 2 {
-			t.Errorf("it has shown up to %d members, %d have the majority, and it has %v", most, len(c.withMajority()), observer.View())
+		if most != 2 || observer.View().Hash != successors[0].View().Hash || successors[0].table.Len() != 2 {
+			t.Errorf("it has shown up to %d members, and has %v; a member has %v", most, observer.View(), successors[0].View())
 		}
 	}
 }
@@ -106,7 +105,7 @@ func TestMemberLearnsOfNoProcessFromAReleasedObserver(t *testing.T) {
 	}
 	c.within(giveUpTime(observer), "a comparison", func() bool { return offer != nil })
 	asked.Handle(c.now, Inbound{Source: observer.at, Network: "udp", Version: 1, Envelope: offer})
-	if c.run(time.Minute, nil); successors[0].table.Len() != 2 || len(c.withMajority()) != 2 {
-		t.Errorf("%d members have the majority, with %v", len(c.withMajority()), successors[0].View())
+	if c.run(time.Minute, nil); successors[0].table.Len() != 2 || successors[0].View().Freshness != FreshnessCurrent {
+		t.Errorf("the member has %v", successors[0].View())
 	}
 }

@@ -1,18 +1,14 @@
 package membership
 
-import (
-	"time"
-
-	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
-)
+import "time"
 
 // probeSeries helps to probe every member until it responds. It spreads the probes over rounds, and recognizes their acks. The probes
 // have consecutive sequence numbers, so nothing is stored for each of them. Its users decide what a probe asks and which answer is
-// enough: the wait for convergence (tally, checklist), the lease's poll for a majority, and the probes of hearsay doctor (examiner).
+// enough: the wait for convergence (tally, checklist), and the probes of hearsay doctor (examiner).
 //
 // There are two kinds:
 //
-//   - An open series probes whoever is a member at the time, and numbers the probes as it sends them (probe, probeMissing).
+//   - An open series probes whoever is a member at the time, and numbers the probes as it sends them (probe).
 //   - A listed series goes through a fixed list that its user keeps. Each index in the list has a sequence number for each kind of
 //     question, so an ack shows who has answered what (askNext, sequence, find).
 //
@@ -40,12 +36,6 @@ func (c *core) newListedSeries(length, questions int) probeSeries {
 	return probeSeries{first: first, count: uint32(length * questions), roundAt: c.now, length: length}
 }
 
-// hasAsked reports whether an open series has sent a probe, and has not been cancelled since.
-func (r *probeSeries) hasAsked() bool { return r.count > 0 }
-
-// cancel stops the series from recognizing the acks of its probes.
-func (r *probeSeries) cancel() { r.count = 0 }
-
 // isAnswer reports whether an ack has one of the sequence numbers of the series.
 func (r *probeSeries) isAnswer(ack uint32) bool { return ack-r.first < r.count }
 
@@ -65,13 +55,6 @@ func (r *probeSeries) probe(updates *broadcaster, to destination) uint32 {
 	updates.sendProbe(to, sequence)
 	updates.peers.routes.noteQuestion(to.key) // if the member stays silent, another transport is tried
 	return sequence
-}
-
-// probeMissing sends probes of an open series to at most limit random members for which isDone is false.
-func (r *probeSeries) probeMissing(updates *broadcaster, limit int, isDone func(*records.Entry) bool) {
-	for _, e := range updates.peers.pickAny(limit, isDone) {
-		r.probe(updates, updates.peers.addressOf(e))
-	}
 }
 
 // askNext runs one round of a listed series. It calls ask for the next indexes, at most steps times, until the round has sent

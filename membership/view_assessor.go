@@ -32,6 +32,8 @@ type assessor struct {
 	state *stateRelay
 	// delay is how long this node stays dead after refuting its death.
 	delay *returnDelay
+	// saved has the outlivers and addresses from the state file.
+	saved *savedMembership
 
 	// doubt is why the view is not current, as of the last step, or doubtNone.
 	doubt doubt
@@ -41,9 +43,7 @@ type assessor struct {
 	outage outage
 	// expected has the sorted IDs of the members before the restart, including this node. noteCurrent clears it.
 	expected []string
-	// lastRun is what the previous process saved in the state file. It is nil until Expect is called.
-	lastRun *savedMembership
-	// refusedAt has, for the addresses in lastRun, when the host last reported a closed port.
+	// refusedAt has, for the saved addresses, when the host last reported a closed port.
 	refusedAt map[netip.AddrPort]Instant
 	// lacker is the table key of the last member that has said that it lacks members, or 0. An envelope without that flag
 	// resets it, if it comes from the same member or from an established member.
@@ -310,11 +310,11 @@ const refusalPeriods = 60
 // cluster behind a partition.
 func (a *assessor) followsStopOfAll() bool {
 	for _, id := range a.expected {
-		if id != a.cfg.ID && !slices.Contains(a.lastRun.Outlivers, id) {
+		if id != a.cfg.ID && !slices.Contains(a.saved.last.Outlivers, id) {
 			return false
 		}
 	}
-	for _, address := range a.lastRun.addresses {
+	for _, address := range a.saved.addresses {
 		at, wasRefused := a.refusedAt[address]
 		isClosed := wasRefused && at > a.afterPeriods(-refusalPeriods)
 		e := a.table.LookupAddress("", address)
@@ -328,7 +328,7 @@ func (a *assessor) followsStopOfAll() bool {
 
 // noteRefusal notes a closed port, if the address belongs to a member from the state file.
 func (a *assessor) noteRefusal(address netip.AddrPort) {
-	if len(a.expected) > 0 && slices.Contains(a.lastRun.addresses, address) {
+	if len(a.expected) > 0 && slices.Contains(a.saved.addresses, address) {
 		a.refusedAt[address] = a.now
 	}
 }
@@ -359,6 +359,9 @@ func (a *assessor) noteClosedPort(address netip.AddrPort) {
 		a.closedAt = a.now
 	}
 }
+
+// catchUpPeriods is the number of probe intervals in which anti-entropy repairs all differences.
+const catchUpPeriods = maxSyncPeriods + 2
 
 // hasCaughtUp reports whether the node has received the changes that it has missed. A peer's equal table does not prove
 // that while members are still silent, because the peer may have been on the same side of a partition. Tables that change

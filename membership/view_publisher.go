@@ -30,6 +30,9 @@ type viewPublisher struct {
 	reaper reaper
 	// majority counts the live and the dead members of the view, to notice the loss of most of them.
 	majority majority
+	// presumedDead has the IDs of the members that this node has declared dead only because it gave up waiting while it was
+	// isolated. Like an isolated node, it claims no death until it has a peer again, or an operator confirms these.
+	presumedDead []string
 	// topology collects changes for the next TopologyUpdated event.
 	topology topologyFeed
 

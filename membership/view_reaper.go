@@ -39,13 +39,12 @@ func (r *reaper) isReaped(e *records.Entry) bool {
 }
 
 // step advances the horizon, and has the next view mark the members that died before it. The coordinator calls step once
-// per probe interval. shortfall is not nil if the node reaches too few members for its lease, which asserts contact with a
-// majority.
-func (r *reaper) step(shortfall *Shortfall) {
+// per probe interval.
+func (r *reaper) step() {
 	if r.cfg.ReapAfter == 0 {
 		return
 	}
-	mayBePartitioned := r.view.Freshness != FreshnessCurrent || shortfall != nil || r.isHalved()
+	mayBePartitioned := r.view.Freshness != FreshnessCurrent || r.isHalved()
 	if mayBePartitioned {
 		return
 	}

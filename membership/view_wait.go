@@ -61,16 +61,15 @@ func (a *assessor) lacked() (ids []string, by string) {
 // many members. After a Leave, it is also enough that the hosts of all absent members report closed ports.
 func (c *Coordinator) Expect(ids []string) {
 	c.assessor.expected = sortedSet(ids, []string{c.cfg.ID})
-	c.assessor.lastRun = &c.lease.saved
 	c.assessor.refusedAt = make(map[netip.AddrPort]Instant)
 }
 
 // AcceptView declares that the members which the node lacks do not run, so that its view can become current without them.
-// A node that nobody answers declares them dead. They can still return, and they still count for Contact.Majority.
+// A node that nobody answers declares them dead. They can still return.
 // A node whose isolation has just ended shows the unsuspected ones as live instead, until it detects their failure.
 func (c *Coordinator) AcceptView(now Instant) {
 	c.begin(now)
-	c.lease.presumedDead = nil
+	c.views.presumedDead = nil
 	c.assessor.isAccepted = true
 	c.assessor.outage.acceptedAt = c.now
 	if c.hasRecord() && c.assessor.getsNoAnswers() {
@@ -104,17 +103,16 @@ func (w memberWait) EndFoundingIfAlone() bool {
 	return true
 }
 
-// StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so their deaths must not earn
-// this node the lease, which asserts contact with a majority (lease.go).
+// StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so their deaths are only presumed.
 func (w memberWait) StopWaiting(now Instant) {
 	c := w.c
-	presumed := c.lease.presumedDead
+	presumed := c.views.presumedDead
 	for _, e := range c.table.Peers() {
 		presumed = append(presumed, e.ID())
 	}
 	c.AcceptView(now)
 	if len(c.table.Peers()) == 0 {
-		c.lease.presumedDead = presumed
+		c.views.presumedDead = presumed
 		// The others may have timed out too. If each node took its own silence as proof that it was rightly declared dead,
 		// all would give up their work when they meet again.
 		c.silences.forget(c.now)

@@ -36,8 +36,6 @@ func packetRate(t *testing.T, c *sim.Cluster, d time.Duration) float64 {
 	return float64(after-before) / float64(len(c.Nodes())) / d.Seconds()
 }
 
-func keepLease(n *sim.Node) error { n.Contact(); return nil }
-
 func TestClusterFormsOverLinksOfAProbeInterval(t *testing.T) {
 	for _, zones := range []func(int) hearsay.Config{nil, inZones("a", "b", "c")} {
 		options := sim.Options{Nodes: 6, Seed: testenv.Seed(1), Config: zones, ZoneLink: linkOf(time.Second)}
@@ -89,7 +87,7 @@ func TestAckOfADistantHelperCounts(t *testing.T) {
 }
 
 func TestNodesAdaptToALongerRoute(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 9, Seed: testenv.Seed(1), Converged: true, Config: inZones("a", "b", "c"), Main: keepLease})
+	c := start(t, sim.Options{Nodes: 9, Seed: testenv.Seed(1), Converged: true, Config: inZones("a", "b", "c")})
 	run(t, c, time.Minute)
 	for _, pair := range []string{"ab", "ac", "bc"} {
 		c.SetZoneLink(pair[:1], pair[1:], sim.Link{Latency: 120 * time.Millisecond, Spread: 40 * time.Millisecond})
@@ -101,18 +99,9 @@ func TestNodesAdaptToALongerRoute(t *testing.T) {
 	wantNoAccusation(t, c, 0)
 }
 
-// A lost answer makes one node poll. The poll must neither end its lease nor make the others poll.
-func TestLeaseOutlastsLostAnswersOverLongLinks(t *testing.T) {
-	c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1), Converged: true, Link: linkOf(400 * time.Millisecond), Main: keepLease})
+func TestClusterIsQuietAfterLostAnswersOverLongLinks(t *testing.T) {
+	c := start(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1), Converged: true, Link: linkOf(400 * time.Millisecond)})
 	run(t, c, 30*time.Second)
-	c.Always("leases", func() error {
-		for _, n := range c.Nodes() {
-			if n.Running() && !n.Contact().Majority {
-				return fmt.Errorf("%v has no majority", n)
-			}
-		}
-		return nil
-	})
 	c.Cut(c.Node("n0"), c.Node("n1"))
 	run(t, c, 20*time.Second)
 	c.Heal()
@@ -120,23 +109,17 @@ func TestLeaseOutlastsLostAnswersOverLongLinks(t *testing.T) {
 	if rate := packetRate(t, c, 20*time.Second); rate > 2.2 {
 		t.Errorf("%.2f datagrams per node and second", rate)
 	}
-	c.Node("n4").Crash()
-	run(t, c, 30*time.Second)
+	wantNoAccusation(t, c, 0)
 }
 
 func TestFindingNamesTheIntervalForALongRoundTrip(t *testing.T) {
 	for _, test := range []struct {
-		roundTrip       time.Duration
-		hasLease, isFar bool
+		roundTrip time.Duration
+		isFar     bool
 	}{
-		{350 * time.Millisecond, true, false}, {600 * time.Millisecond, true, true},
-		{950 * time.Millisecond, false, false}, {1500 * time.Millisecond, false, true}, {4 * time.Second, false, true},
+		{950 * time.Millisecond, false}, {1500 * time.Millisecond, true}, {4 * time.Second, true},
 	} {
-		options := sim.Options{Nodes: 3, Seed: testenv.Seed(1), Converged: true, Link: linkOf(test.roundTrip)}
-		if test.hasLease {
-			options.Main = keepLease
-		}
-		c := start(t, options)
+		c := start(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Converged: true, Link: linkOf(test.roundTrip)})
 		run(t, c, time.Minute)
 		findings, err := c.Node("n0").Findings()
 		if isFar := strings.Contains(fmt.Sprint(findings), "set probe_interval to"); err != nil || isFar != test.isFar {

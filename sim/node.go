@@ -126,11 +126,6 @@ func (n *Node) Nearest(k int, filter func(hearsay.Member) bool) []hearsay.Member
 	return n.machine.Nearest(n.View(), k, filter)
 }
 
-// Contact reports whether the node is in contact with the cluster at this instant. As in a real process, the
-// first call starts this, and the result is empty until the node knows more. A paused process keeps its contact
-// until the time at which it must have asked again.
-func (n *Node) Contact() hearsay.Contact { return n.node.Contact() }
-
 // Err returns nil while the node runs, and else the reason why its last process stopped, as the method of
 // hearsay.Node does.
 func (n *Node) Err() error {

@@ -36,16 +36,6 @@ func awaitAll(t *testing.T, c *sim.Cluster) {
 	until(t, c, func() bool { return c.Agreed() && c.Nodes()[0].View().Len() == len(c.Nodes()) }, 2*time.Minute)
 }
 
-// countMajorities also turns on the leases of the nodes.
-func countMajorities(nodes []*sim.Node) (count int) {
-	for _, n := range nodes {
-		if n.Contact().Majority {
-			count++
-		}
-	}
-	return count
-}
-
 func TestReapedMemberIsUnlistedUntilItReturns(t *testing.T) {
 	times := []time.Duration{time.Minute, 3 * time.Minute, 0, 0}
 	c := start(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1), Config: func(i int) hearsay.Config { return hearsay.Config{ReapAfter: times[i]} }})
@@ -121,15 +111,9 @@ func TestOnlyTheLargerSideOfAPartitionReaps(t *testing.T) {
 		t.Run(fmt.Sprint(sizes), func(t *testing.T) {
 			c := startReaping(t, sizes[0]+sizes[1], time.Second)
 			winners, losers := c.Nodes()[:sizes[0]], c.Nodes()[sizes[0]:]
-			countMajorities(c.Nodes())
 			run(t, c, time.Minute)
 			c.Split(winners, losers)
-			for range 65 {
-				run(t, c, time.Minute)
-				if won, lost := countMajorities(winners), countMajorities(losers); won != len(winners) || lost != 0 {
-					t.Fatalf("at %v, %d and %d members have a majority", c.Now(), won, lost)
-				}
-			}
+			run(t, c, 65*time.Minute)
 			expectGone(t, len(winners), losers...)
 			if len(winners) == len(losers) {
 				expectGone(t, len(losers), winners...)
@@ -149,35 +133,20 @@ func TestReapedMembersStillCountForTheMajority(t *testing.T) {
 	testenv.Slow(t)
 	c := startReaping(t, 5, time.Second)
 	nodes := c.Nodes()
-	countMajorities(nodes)
-	run(t, c, time.Minute)
+	var lost hearsay.MajorityLost
+	onEvent(nodes[0], func(e hearsay.Event) {
+		if latest, ok := e.(hearsay.MajorityLost); ok {
+			lost = latest
+		}
+	})
 	c.Split(nodes[:3], nodes[3:])
 	run(t, c, time.Minute)
 	expectGone(t, 0, nodes[:3]...)
 	c.Split(nodes[:2], nodes[2:])
 	run(t, c, 15*time.Minute)
-	if countMajorities(nodes[:2]) > 0 {
-		t.Error("two of five members have a majority")
+	if lost.Live != 2 || lost.Known != 5 || lost.Recovered {
+		t.Errorf("two of five members are left, and the last event is %+v", lost)
 	}
-}
-
-func TestMembersThatAMajorityLacksAreNotReaped(t *testing.T) {
-	c := startReaping(t, 4, 2*time.Minute)
-	nodes := c.Nodes()
-	countMajorities(nodes)
-	run(t, c, time.Minute)
-	for _, n := range nodes[:2] {
-		n.Crash()
-	}
-	run(t, c, 30*time.Second)
-	added := c.Add("n4")
-	added.Start()
-	added.Contact()
-	run(t, c, 5*time.Minute)
-	if view := nodes[2].View(); view.Len() != 3 || view.Freshness != hearsay.FreshnessCurrent || countMajorities(nodes[2:4]) > 0 {
-		t.Fatalf("want a current view of three members without a majority: %v", view)
-	}
-	expectGone(t, 2, nodes[2:4]...)
 }
 
 func TestRestartedMinorityListsTheMembersThatItWaitsFor(t *testing.T) {

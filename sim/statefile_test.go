@@ -15,7 +15,6 @@ func withFiles(t *testing.T, seed uint64, nodes int) *sim.Cluster {
 	t.Helper()
 	c, err := sim.New(sim.Options{
 		Nodes: nodes, Seed: seed, SeedNodes: 1, Config: func(int) hearsay.Config { return hearsay.Config{StateFile: "state"} },
-		Main: func(n *sim.Node) error { n.Contact(); return nil },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -39,8 +38,8 @@ func TestStateFileForgetsMembersThatHaveLeft(t *testing.T) {
 			c.Node("n1").Crash()
 			c.Node("n0").Restart()
 			c.Node("n1").Start()
-			if err := c.Run(time.Minute); err != nil || !c.Node("n0").Contact().Majority {
-				t.Errorf("after a crash %v later, there is no majority: %v", crashAfter, err)
+			if err := c.Run(time.Minute); err != nil || c.Node("n0").View().Freshness != hearsay.FreshnessCurrent {
+				t.Errorf("after a crash %v later, the view is not current: %v", crashAfter, err)
 			}
 		}
 	})
@@ -61,7 +60,8 @@ func TestNodeStartsFromAStaleStateFile(t *testing.T) {
 		n.Crash()
 		restore()
 		n.Start()
-		if err := c.Until(func() bool { return c.Agreed() && n.Contact().Majority }, time.Minute); err != nil || n.Generation() <= last {
+		isBack := func() bool { return c.Agreed() && n.View().Freshness == hearsay.FreshnessCurrent }
+		if err := c.Until(isBack, time.Minute); err != nil || n.Generation() <= last {
 			t.Errorf("generation %v follows %v: %v", n.Generation(), last, err)
 		}
 	})

@@ -70,7 +70,6 @@ var remedies = map[string][]func(*ward){
 			w.pass(30 * time.Second)
 			w.cures(w.want("shared_address[n3]", "", 1), "forget")
 		},
-		pastedBy("cmd/hearsay/admit_forget_test.go", "TestCommandOfDoctorEndsTheWaitForAMajority"),
 	},
 	"internal/node/diagnosis/transports.go forget": {func(w *ward) {
 		w.restartOn(1, "tcp", "udp")

@@ -149,13 +149,5 @@ func (n *Node) Written() map[state.Slot]string {
 	return n.process.written
 }
 
-// Contact returns the node's contact with the cluster. The first call turns it on.
-func (n *Node) Contact() membership.Contact {
-	if !n.Running() {
-		return membership.Contact{}
-	}
-	return n.process.machine.Contact(n.Clocks)
-}
-
 // Clocks reads the monotonic clock and the wall clock.
 func (n *Node) Clocks() (membership.Instant, time.Time) { return n.local(), n.Wall() }

@@ -93,10 +93,7 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 		Endpoints: []hearsayv1.Endpoint{{Transport: memory.NetworkName, IP: ip[:], Port: uint32(at.Port())}},
 		Zone:      n.settings.Zone, Status: hearsayv1.NodeStatusUp, WireMin: uint32(transport.MinWireVersion), WireMax: uint32(n.wireMax()),
 	}
-	optional := uint64(records.FeatureRun)
-	if n.settings.LacksFile {
-		optional = 0
-	}
+	var optional uint64
 	if n.settings.StartsUnhealthy {
 		optional |= records.FeatureStartsUnhealthy
 	}

@@ -15,18 +15,18 @@ const (
 	// The users of the sender see other members than its table has. Its digest does
 	// not count as agreement.
 	EnvelopeFlagViewDiffers EnvelopeFlag = 2
-	// The sender is a new process that has not had contact with a majority for a few
-	// seconds yet. The members that have must agree without it.
+	// The sender is a new process, which the other side of a partition may not know.
+	// Only release 0.6 reads it.
 	EnvelopeFlagNewcomer EnvelopeFlag = 4
-	// The sender has lost contact with the majority. Newcomers do not count on it.
+	// Most members have died in the sender's view. A newcomer then stays one.
 	EnvelopeFlagMinority EnvelopeFlag = 8
 	// Many nodes are joining through the sender, so answers may be late.
 	EnvelopeFlagBusy EnvelopeFlag = 16
 	// In the ack of a probe that had an AppMessage: the sender knows calls. Only
 	// release 0.6 reads it.
 	EnvelopeFlagCalls EnvelopeFlag = 32
-	// The sender is a newcomer that misses members of its saved membership. Other newcomers
-	// do not count it for their own saved membership.
+	// The sender has restarted, and misses members of its saved membership. Only
+	// release 0.6 reads it.
 	EnvelopeFlagMissesMembers EnvelopeFlag = 64
 	// The sender is joining, and has met only nodes that are joining in the same
 	// way. Such nodes begin a cluster when they agree. Otherwise a joining node

@@ -23,12 +23,11 @@ type OwnerPart struct {
 	WireMin uint32
 	WireMax uint32
 	// A set of bits for features that are independent of the wire version.
-	// 1: the node decodes dense values of member state. 2: after a leave and a
-	// restart, it waits for the members that outlived it. 4: it delivers its
-	// writes to each other zone. 8: it has been unhealthy since its start. 16: it has
-	// neither opened a placement nor turned its lease on. 32: it has. 64: some
-	// of its services are only in its ServiceList. 128: it has opened no publisher. A node
-	// omits the field if its record has no room for it.
+	// 1: the node decodes dense values of member state. 2: reserved. 4: it delivers
+	// its writes to each other zone. 8: it has been unhealthy since its start. 16: it
+	// has opened no placement. 32: it has opened one. 64: some of its services are only
+	// in its ServiceList. 128: it has opened no publisher. A node omits the field if its
+	// record has no room for it.
 	Features uint64
 	// The failure domain in which the node runs. Peer selection may prefer the
 	// sender's zone.

@@ -116,20 +116,6 @@ func (mr *MockAnyNodeMockRecorder) Cluster() *gomock.Call {
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Cluster", reflect.TypeOf((*MockAnyNode)(nil).Cluster))
 }
 
-// Contact mocks base method.
-func (m *MockAnyNode) Contact() hearsay.Contact {
-	m.ctrl.T.Helper()
-	ret := m.ctrl.Call(m, "Contact")
-	ret0, _ := ret[0].(hearsay.Contact)
-	return ret0
-}
-
-// Contact indicates an expected call of Contact.
-func (mr *MockAnyNodeMockRecorder) Contact() *gomock.Call {
-	mr.mock.ctrl.T.Helper()
-	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Contact", reflect.TypeOf((*MockAnyNode)(nil).Contact))
-}
-
 // Drain mocks base method.
 func (m *MockAnyNode) Drain(ctx context.Context) error {
 	m.ctrl.T.Helper()

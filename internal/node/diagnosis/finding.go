@@ -27,7 +27,6 @@ const (
 	CutOff         = "cut_off"
 	Split          = "split"
 	ViewNotCurrent = "view_not_current"
-	NoMajority     = "no_majority"
 	NoOwner        = "no_owner" // package placement reports it
 	Unreachable    = "unreachable"
 	SharedAddress  = "shared_address"
@@ -63,7 +62,7 @@ const (
 // LocalKinds are the kinds that Find returns, and Kinds all of them.
 var (
 	LocalKinds = []string{
-		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
+		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
 		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute, ServiceUnavailable, Drained,
 	}
@@ -193,7 +192,7 @@ const (
 func (l findings) blameCertificate() {
 	for i, f := range l {
 		switch f.Kind {
-		case ViewNotCurrent, NoMajority, quorumForming, quorumLost:
+		case ViewNotCurrent, quorumForming, quorumLost:
 			l[i].Remedy = "renew the expired certificate first: the other members refuse this node until then"
 		}
 	}

@@ -194,5 +194,5 @@ func endpointList(endpoints []membership.Endpoint) string {
 func (f *Facts) addLossyLink(l *findings) {
 	l.add(PacketLoss, fmt.Sprintf("loses most packets (%d %% of its test probes), while other members reach each other", f.LossPercent),
 		"check the link of this host for errors, congestion and rate limits; until the link is sound, the node is shown as dead, "+
-			"unless it has quick_return or the others need it for a majority", f.View.Self)
+			"unless it has quick_return or the others cannot do without it", f.View.Self)
 }

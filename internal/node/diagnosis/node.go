@@ -87,19 +87,6 @@ func (a Address) Finding(id string) Finding {
 		"open its UDP port for incoming packets, in the firewall and in any NAT, or set advertise to another address"}
 }
 
-// OfShortfall returns the finding for a node that lacks members for a majority.
-func OfShortfall(id string, s *membership.Shortfall) Finding {
-	if len(s.Missing) == 0 {
-		return Finding{NoMajority, []string{id}, "has no majority, because previous members have not reconnected to " + List(s.Waiting),
-			"to list them, run: hearsay doctor"}
-	}
-	problem := "has no majority without the dead members " + List(s.Missing)
-	if s.Limit > 0 {
-		problem = fmt.Sprintf("has no majority, and waits up to %v from its start for members in its state file: %s", s.Limit, List(s.Missing))
-	}
-	return Finding{NoMajority, []string{id}, problem, "start them, or repair the network; only if they are down, run on that node: " + forget(s.Missing)}
-}
-
 // OfSchema returns the finding for a node that cannot read a field of some members.
 func OfSchema(id, difference string, members []string) Finding {
 	return Finding{SchemaDiffers, []string{id}, "ignores values in the member state of " + List(members) + ", whose schema has " + difference,
@@ -139,9 +126,6 @@ func Find(f Facts) []Finding {
 	f.findSharedAddresses(&l)
 	f.findLackedMembers(&l)
 	f.findUnavailableServices(&l)
-	if f.Shortfall != nil {
-		l = append(l, OfShortfall(self, f.Shortfall))
-	}
 	if f.Claimant.IsValid() {
 		l.add(DuplicateID, fmt.Sprintf("a second process at %v has tried to join with this node ID", f.Claimant),
 			"give that process another node_id", self)

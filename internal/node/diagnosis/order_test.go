@@ -13,7 +13,6 @@ import (
 func lonely() Facts {
 	f := healthy("a")
 	f.Lacked = []string{"b", "c"}
-	f.Shortfall = &membership.Shortfall{Missing: f.Lacked}
 	f.Reported = []Finding{{Kind: quorumLost, Remedy: "repair the network"}}
 	return f
 }
@@ -23,8 +22,8 @@ func TestExpiredCertificateIsTheFirstAndOnlyAdvice(t *testing.T) {
 	f.Keys = []transport.Key{{Use: transport.KeyIdentifies, ExpiresAt: f.Now.Add(-time.Second)}}
 	f.Problems = []transport.Problem{{Kind: transport.ProblemExpiry, Text: "its certificate has expired", Remedy: "renew it"}}
 	found := Combine(f, nil, 0).Findings
-	if len(found) != 4 || found[0].Kind != Certificate {
-		t.Errorf("want the certificate, and then its three symptoms: %v", found)
+	if len(found) != 3 || found[0].Kind != Certificate {
+		t.Errorf("want the certificate, and then its two symptoms: %v", found)
 	}
 	for _, finding := range found {
 		if !strings.HasPrefix(finding.Remedy, "renew") {

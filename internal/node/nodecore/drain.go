@@ -3,11 +3,7 @@ package nodecore
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -17,13 +13,6 @@ type draining struct {
 	preparations, waits steps
 	// whenIsolated end the waits for convergence, which an isolated node never reaches. Only the loop uses them.
 	whenIsolated []context.CancelCauseFunc
-	// votes are the waits until the others have a majority without this node. Only the loop uses them.
-	votes []voteWait
-}
-
-type voteWait struct {
-	until membership.Instant
-	done  chan struct{}
 }
 
 // OnDrain is that of hearsay.Node.
@@ -49,7 +38,7 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	if handovers == nil {
 		m.noteDrained()
 	}
-	return errors.Join(append(problems, handovers, m.waitForMajority(ctx), m.waitKnown(ctx))...)
+	return errors.Join(append(problems, handovers, m.waitKnown(ctx))...)
 }
 
 // endDrain follows the recovery of an unhealthy member. Its next stop begins anew.
@@ -57,26 +46,6 @@ func (m *Machine) endDrain() {
 	m.readiness.isDraining.Store(false)
 	m.newcomers.awaitedUntil = 0
 	m.successors.forget()
-}
-
-// waitForMajority waits until the members that have just started can keep the majority without this node. Otherwise a quick
-// rolling restart after a crash would leave only the dead member as an older one, and nobody would hold shards.
-func (m *Machine) waitForMajority(ctx context.Context) error {
-	var done chan struct{}
-	_ = m.driver.Do(ctx, func(now membership.Instant) error { // WaitConverged has the same error
-		if c := m.Coordinator; c.IsNeededByNewcomers() {
-			done = make(chan struct{})
-			m.draining.votes = append(m.draining.votes, voteWait{now.Add(2 * c.Lease().At(now, time.Time{}).Lag), done})
-		}
-		return nil
-	})
-	if done == nil {
-		return nil
-	}
-	if err := m.driver.WaitSignal(ctx, done); err != nil {
-		return fmt.Errorf("hearsay: newly started members still need this node's vote: %w", errortext.Cause(err))
-	}
-	return nil
 }
 
 // waitKnown waits until all other members that the node reaches have its changes.
@@ -96,14 +65,7 @@ func (m *Machine) waitKnown(ctx context.Context) error {
 	return nil
 }
 
-func (m *Machine) stepDraining(now membership.Instant) {
-	m.draining.votes = slices.DeleteFunc(m.draining.votes, func(w voteWait) bool {
-		isOver := now >= w.until || !m.Coordinator.IsNeededByNewcomers()
-		if isOver {
-			close(w.done)
-		}
-		return isOver
-	})
+func (m *Machine) stepDraining() {
 	if d := &m.draining; len(d.whenIsolated) > 0 && m.Isolated() {
 		for _, cancel := range d.whenIsolated {
 			cancel(errIsolated)

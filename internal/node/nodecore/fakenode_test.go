@@ -22,7 +22,7 @@ const hangsAfter = membership.Instant(time.Hour)
 
 // fakeNode is the Driver and the nodeapi.Scheduler of a Machine with the ID "self".
 type fakeNode struct {
-	idleDriver
+	Driver
 	t *testing.T
 	// m is the machine under test. Its coordinator is never ticked.
 	m *Machine

@@ -137,6 +137,9 @@ func (m *Machine) examine(now, next membership.Instant, wall time.Time) {
 	}
 }
 
+// lackPeriods is how long members are missing before the log says so. Members that start together are missing for a moment.
+const lackPeriods = 5
+
 // logFreshness logs when the view does not become current by itself, and the end of that.
 func (m *Machine) logFreshness(now membership.Instant) {
 	x := &m.examination
@@ -144,13 +147,13 @@ func (m *Machine) logFreshness(now membership.Instant) {
 		if x.hasLoggedLack {
 			m.driver.Log(slog.LevelInfo, "the view is current")
 		}
-		x.hasLoggedLack, x.lackDueAt = false, now.Add(shortfallPeriods*x.period)
+		x.hasLoggedLack, x.lackDueAt = false, now.Add(lackPeriods*x.period)
 		return
 	}
 	if x.hasLoggedLack || now < x.lackDueAt {
 		return
 	}
-	x.lackDueAt = now.Add(shortfallPeriods * x.period)
+	x.lackDueAt = now.Add(lackPeriods * x.period)
 	for _, f := range diagnosis.Find(m.Facts(now)) {
 		if f.Kind == diagnosis.ViewNotCurrent {
 			x.hasLoggedLack = true

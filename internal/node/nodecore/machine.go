@@ -69,14 +69,13 @@ type Machine struct {
 	driver    Driver
 	scheduler nodeapi.Scheduler
 	// tickedAt is the time of the last tick.
-	tickedAt     membership.Instant
-	joining      joining
-	waitLimit    waitLimit
-	leaving      leaving
-	keeper       keeper
-	examination  examination
-	shortfallLog shortfallLog
-	superseded   *membership.Superseded
+	tickedAt    membership.Instant
+	joining     joining
+	waitLimit   waitLimit
+	leaving     leaving
+	keeper      keeper
+	examination examination
+	superseded  *membership.Superseded
 	// services is Config.Services with all updates. health is by the name of a service, or WholeMember.
 	services map[string]string
 	health   map[string]healthSources
@@ -84,18 +83,16 @@ type Machine struct {
 	// later wait for nextConvergence.
 	convergence, nextConvergence *convergence
 
-	view atomic.Pointer[viewVersion]
-	// contact is empty until the loop sees wantsLease, which the first call of Contact sets.
-	contact              atomic.Pointer[contact]
-	wantsLease, isolated atomic.Bool
-	unreachable          atomic.Pointer[AddressUnreachable]
-	hints                hints
-	reports              reports
-	draining             draining
-	readiness            readiness
-	newcomers            newcomers
-	successors           successorSets
-	storedData           storedData
+	view        atomic.Pointer[viewVersion]
+	isolated    atomic.Bool
+	unreachable atomic.Pointer[AddressUnreachable]
+	hints       hints
+	reports     reports
+	draining    draining
+	readiness   readiness
+	newcomers   newcomers
+	successors  successorSets
+	storedData  storedData
 	// isLone is the result of IsLone. Only the loop changes it.
 	isLone atomic.Bool
 	// hasStoredGroup is true if AdvertiseStoredGroup has found a group.
@@ -133,7 +130,6 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator, m.Pipeline)
 	m.watchStoredData()
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})
-	m.contact.Store(&contact{lease: m.Coordinator.Lease()})
 	m.beginExamination()
 	return m, nil
 }
@@ -154,9 +150,6 @@ func (t ticker) Tick(now membership.Instant, wall time.Time) membership.Instant 
 	if m.Addresses != nil {
 		m.learnAddress(now)
 	}
-	if m.wantsLease.Load() {
-		t.WatchContact()
-	}
 	m.passHints()
 	m.limitWait(now)
 	next := t.Coordinator.Tick(now, wall)
@@ -173,7 +166,6 @@ func (m *Machine) Publish(events ...membership.Event) {
 	c := m.Coordinator
 	m.stepLone()
 	m.feed(c.View(), events)
-	m.stepContact()
 	var converged *membership.Converged
 	for _, event := range events {
 		switch e := event.(type) {
@@ -191,7 +183,7 @@ func (m *Machine) Publish(events ...membership.Event) {
 		}
 	}
 	m.stepJoining()
-	m.stepDraining(m.tickedAt)
+	m.stepDraining()
 	m.stepStateFile()
 	m.driver.Publish(events...)
 	m.stepConvergence(converged)
@@ -207,7 +199,6 @@ func (m *Machine) Publish(events ...membership.Event) {
 func (m *Machine) End(loop error) error {
 	err := error(endError{m.reason(loop)})
 	m.err.Store(&err)
-	m.contact.Store(&contact{lease: &membership.Lease{}})
 	m.Replicas.Close()
 	return err
 }

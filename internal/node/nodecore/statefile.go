@@ -22,8 +22,7 @@ const maxPeers = 32
 // maxDead is the number of dead members in the file, the first by ID.
 const maxDead = 128
 
-// StateFile is what a node keeps across restarts. The lease of the next process depends on all of it, and with the
-// lease who holds shards. The slices never change.
+// StateFile is what a node keeps across restarts. The slices never change.
 type StateFile struct {
 	// Counter is that of the last generation.
 	Counter uint32
@@ -31,7 +30,7 @@ type StateFile struct {
 	// process reads, so Peers selects their addresses only when it is called.
 	Addresses []netip.AddrPort
 	view      *membership.View
-	// Run has the members that the next process needs for a majority.
+	// Run tells the next process whether others still ran when this one ended.
 	Run membership.Run
 	// Expected has the node and up to maxPeers other members of its last good view.
 	Expected []string

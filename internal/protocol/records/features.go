@@ -6,10 +6,6 @@ import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 // package wire. Only release 0.6 reads it, and without it refuses to publish such values.
 const FeatureDenseState = 1
 
-// FeatureRun is a bit of OwnerPart.Features: after a leave and a restart, the node has no majority without the members
-// that outlived it.
-const FeatureRun = 2
-
 // FeatureZones is a bit of OwnerPart.Features: the node has a zone, and delivers its writes to each other zone.
 // Only release 0.6 reads it, and without it stops spreading state by zone.
 const FeatureZones = 4
@@ -18,12 +14,11 @@ const FeatureZones = 4
 // arrive before the state that says so.
 const FeatureStartsUnhealthy = 8
 
-// FeatureWorker and FeatureContender are bits of OwnerPart.Features, of which a node sets one. The second says that it uses
-// leases: it has opened a placement or keeps a lease. A worker has done neither, so it holds nothing. Release 0.6
-// also takes a node without either bit for one that reads no service lists.
+// FeatureNoPlacement and FeaturePlacement are bits of OwnerPart.Features, of which a node sets one: whether it has opened a placement.
+// Only release 0.6 reads them. It also takes a node without either bit for one that reads no service lists.
 const (
-	FeatureWorker    = 16
-	FeatureContender = 32
+	FeatureNoPlacement = 16
+	FeaturePlacement   = 32
 )
 
 // FeatureMoreServices is a bit of OwnerPart.Features: some services of the node are only in its service list.
@@ -42,8 +37,8 @@ func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
 	if part.Zone != "" {
 		optional |= FeatureZones
 	}
-	if optional&FeatureContender == 0 {
-		optional |= FeatureWorker
+	if optional&FeaturePlacement == 0 {
+		optional |= FeatureNoPlacement
 	}
 	part.Features = FeatureDenseState | optional
 	if part.Size() > MaxOwnerBytes(id) {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
-	for room, want := range []uint64{0, 0, FeatureDenseState | FeatureZones | FeatureWorker} {
+	for room, want := range []uint64{0, 0, FeatureDenseState | FeatureZones | FeatureNoPlacement} {
 		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
 		AddFeatures("a", part, 0)
 		if _, err := EncodeOwner("a", part); err != nil || part.Features != want {
@@ -18,7 +18,7 @@ func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
 }
 
 func TestQuietMarkDisplacesNoOtherFeature(t *testing.T) {
-	const others = FeatureDenseState | FeatureZones | FeatureWorker
+	const others = FeatureDenseState | FeatureZones | FeatureNoPlacement
 	for room, want := range []uint64{0, 0, others, others | FeatureQuiet} {
 		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
 		AddFeatures("a", part, FeatureQuiet)

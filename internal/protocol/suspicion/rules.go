@@ -21,7 +21,7 @@ import "math"
 //	the member's own link loses most packets         10, by its own test   shown as dead meanwhile
 //
 // A member was slow if it took more than half an interval to refute, or returned within 3 T of its death. It stays so for
-// 600 intervals. No verdict comes earlier than T, because the gossip lease relies on that.
+// 600 intervals. No verdict comes earlier than T, because a firewall can report a closed port for a process that runs.
 //
 // A running member that was declared dead delays its return if it is likely to fail again:
 //

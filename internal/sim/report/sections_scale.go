@@ -36,7 +36,7 @@ func zoneSection() Section {
 		Title: "Three zones", Seeds: 5, IsForUsers: true,
 		Text: "The cluster has 129 members in three equal zones. The round-trip time is 1 ms within a zone; the first column gives it " +
 			"between zones. After an idle period, members take turns to write 1,000 bytes, and then two crash. Write latency is the " +
-			"time to reach every member. In the *leases* case, each member also maintains a lease, as it does for `Shards.Holds`. " +
+			"time to reach every member. " +
 			"With loss, the idle traffic varies too much to tell the bytes of a write.",
 		Metrics: []Metric{
 			column("quiet: packets per node and second", packets.mean), column("cross-zone bytes per write", withoutLoss(across.mean)),
@@ -49,10 +49,10 @@ func zoneSection() Section {
 		return label
 	}
 	near, between, far := line("2 ms", "rtt=2ms"), line("80 ms", "rtt=80ms"), line("250 ms", "rtt=250ms")
-	leases, lossy := line("250 ms, leases", "rtt=250ms,holds=true"), line("80 ms, 20 % loss between zones", "loss=0.2,writes=20")
+	lossy := line("80 ms, 20 % loss between zones", "loss=0.2,writes=20")
 	// The bounds on write latency are the latencies without zone-aware gossip.
 	s.Bars = []Bar{
-		{Text: "250 ms, without / with leases: ≤ 2.2 packets per node and second", Lines: []string{far, leases}, Of: packets.max, Max: 2.2, Unit: "/s"},
+		{Text: "250 ms: ≤ 2.2 packets per node and second", Lines: []string{far}, Of: packets.max, Max: 2.2, Unit: "/s"},
 		{Text: "2 / 80 / 250 ms: a write sends ≤ 5,000 B to other zones", Lines: []string{near, between, far}, Of: across.mean, Max: 5000, Unit: "B"},
 		{Text: "80 ms: all have a write, median ≤ 0.17 s", Lines: []string{between}, Of: median.max, Max: 0.17, Unit: "s"},
 		{Text: "250 ms: all have a write, median ≤ 0.41 s", Lines: []string{far}, Of: median.max, Max: 0.41, Unit: "s"},

@@ -21,7 +21,6 @@ func zones() []Scenario {
 			{Name: "named", Default: true, Help: "the nodes have their zone in their configuration"},
 			{Name: "rtt", Default: 80 * time.Millisecond, Min: time.Millisecond, Help: "round trip between two zones; within a zone it is 1ms"},
 			{Name: "loss", Default: 0.0, Min: 0.0, Max: 0.9, Help: "share of datagrams between zones that are lost"},
-			{Name: "holds", Default: false, Help: "all nodes keep a lease, as for Shards.Holds"},
 			{Name: "for", Default: 30 * time.Second, Min: time.Second, Help: "length of the idle phase"},
 			{Name: "writes", Default: 5, Min: 0, Help: "number of writes"},
 			{Name: "bytes", Default: 1000, Min: 8, Max: 1 << 20, Help: "size of a written value"},
@@ -50,13 +49,10 @@ func distantZones(p *Plan, a Args) {
 		}
 		n.Configure(s)
 	}
-	if a.Bool("holds") {
-		p.at(time.Second, keepLeases())
-	}
 	at := zonesSettle
 	p.at(at, fault.Measure(quietWindow, a.Duration("for")))
 	if a.Float("loss") == 0 {
-		p.at(at, expectCalm(a.Duration("for"), a.Bool("holds")))
+		p.at(at, expectCalm(a.Duration("for")))
 	}
 	at += a.Duration("for")
 
@@ -82,16 +78,10 @@ func distantZones(p *Plan, a Args) {
 	p.Expect = []Expectation{noFalseDeaths()}
 }
 
-// calmStep is the time between two looks of expectCalm.
-const calmStep = 100 * time.Millisecond
-
-// expectCalm checks for a time that no node accuses a member, and that each has its lease if they keep one.
-func expectCalm(d time.Duration, hasLeases bool) sim.Fault {
+// expectCalm checks for a time that no node accuses a member.
+func expectCalm(d time.Duration) sim.Fault {
 	return sim.Fault{Name: "watch the idle phase", Apply: func(c *sim.Cluster) error {
 		before := accusations(c)
-		for after := time.Duration(0); hasLeases && after < d; after += calmStep {
-			c.AfterFunc(after, func() error { return c.Expect("leases", allHaveLeases(c)) })
-		}
 		c.After(d, expect(Expectation{"no accusations", func(c *sim.Cluster) error {
 			if made := accusations(c) - before; made > 0 {
 				return fmt.Errorf("running members were accused %d times", made)
@@ -108,15 +98,6 @@ func accusations(c *sim.Cluster) (sum uint64) {
 		sum += n.Coordinator().Stats().Accusations
 	}
 	return sum
-}
-
-func allHaveLeases(c *sim.Cluster) error {
-	for n := range c.RunningNodes() {
-		if !n.Contact().Majority {
-			return fmt.Errorf("%s has no majority", n.ID())
-		}
-	}
-	return nil
 }
 
 // zoneLostWithin is the time in which the first node must show all members of a lost zone as dead.
@@ -151,16 +132,6 @@ func zoneOf(index int, a Args) int {
 // roundTripLink returns a link whose round trips are within 2 % of rtt.
 func roundTripLink(rtt time.Duration, loss float64) memory.Link {
 	return memory.Link{Latency: rtt / 100 * 49, Spread: rtt / 50, Loss: loss}
-}
-
-// keepLeases makes all running nodes keep a lease.
-func keepLeases() sim.Fault {
-	return sim.Fault{Name: "keep leases", Apply: func(c *sim.Cluster) error {
-		for n := range c.RunningNodes() {
-			n.Contact()
-		}
-		return nil
-	}}
 }
 
 // ZonesResult has the costs of a cluster in several zones.

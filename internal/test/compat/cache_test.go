@@ -188,13 +188,10 @@ func (c *cacheCluster) stop(index int) string {
 }
 
 // killNewest kills a member while all keys are written, and returns its address when the others serve them all. It is the newest
-// one. The others must have a full vote, or they would have no majority without it.
+// one.
 func (c *cacheCluster) killNewest() string {
 	m := c.ready[len(c.ready)-1]
 	c.ready = c.ready[:len(c.ready)-1]
-	for _, other := range c.ready {
-		c.underLoad("the vote of "+other.name, func() bool { return other.confirms("/voting") })
-	}
 	c.eachKey(func(w *writer, key int) {
 		if w.number == 0 && key == keysPerWriter/2 {
 			_ = m.Signal(os.Kill) // the wait below notices a failure

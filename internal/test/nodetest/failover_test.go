@@ -190,7 +190,6 @@ func TestStartAloneAfterGrantsNoLease(t *testing.T) {
 					return ctx.Err()
 				}
 				for i, n := range r.nodes {
-					n.Contact()
 					config := quorum.Config{Expect: size.all}
 					if size.all == 2 { // only the first one votes
 						config.Expect = 1 - i
@@ -209,10 +208,8 @@ func TestStartAloneAfterGrantsNoLease(t *testing.T) {
 				after(5 * time.Second)
 				for range beyondTimers / time.Second {
 					after(time.Second)
-					for _, n := range r.nodes[large:] {
-						if n.Contact().Majority || leaders.Load() > 0 {
-							r.Fatalf("%s has %+v, and its side has %d leaders", n.ID(), n.Contact(), leaders.Load())
-						}
+					if leaders.Load() > 0 {
+						r.Fatalf("the small side has %d leaders", leaders.Load())
 					}
 				}
 				r.want(hearsay.FreshnessCurrent, size.small, r.nodes[large:]...)
@@ -222,28 +219,6 @@ func TestStartAloneAfterGrantsNoLease(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A node that has never had a majority stops counting the dead after ten minutes, and Contact.Live never counts them.
-func TestOnlyAnOperatorGivesALoneSurvivorALease(t *testing.T) {
-	withRack(t, 3, hearsay.Config{StartAloneAfter: 10 * time.Second}, func(r *rack) {
-		n := r.nodes[0]
-		r.split(1)
-		_, _ = r.nodes[1].Close(), r.nodes[2].Close()
-		for range beyondTimers / time.Second {
-			after(time.Second)
-			if n.Contact().Majority || n.Contact().Live {
-				r.Fatalf("the survivor has %+v", n.Contact())
-			}
-		}
-		r.want(hearsay.FreshnessCurrent, 1, n)
-		succeed(r.T, n.Forget("n1"))
-		succeed(r.T, n.Forget("n2"))
-		after(10 * time.Second)
-		if !n.Contact().Majority {
-			r.Errorf("after Forget, the survivor has %+v", n.Contact())
-		}
-	})
 }
 
 func TestSerialStartAfterACleanStopOfAll(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -164,34 +165,45 @@ func succeed(t *testing.T, err error) {
 
 func TestSimulatedMemberEndsItsDelayWhenItIsNeeded(t *testing.T) {
 	testenv.Slow(t)
-	for name, change := range map[string]func(first, second *sim.Node){
-		"one crashes":  func(first, _ *sim.Node) { first.Crash() },
-		"both restart": func(first, second *sim.Node) { first.Restart(); second.Restart() },
-		"both leave":   func(first, second *sim.Node) { first.Leave(); second.Leave() },
+	for name, change := range map[string]func(r *restartTrial){
+		"too few restart for a current view": func(r *restartTrial) {
+			for _, n := range r.others[1:] {
+				n.Crash()
+			}
+			for _, n := range r.seeds {
+				n.Restart()
+			}
+		},
+		"all others leave": func(r *restartTrial) {
+			for _, n := range slices.Concat(r.seeds, r.others[1:]) {
+				n.Leave()
+			}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
-				r := newRestartTrial(t, sim.Options{Nodes: 3, SeedNodes: 2, Seed: seed}, false)
+				r := newRestartTrial(t, sim.Options{Nodes: 6, SeedNodes: 2, Seed: seed}, true)
 				flapping := r.others[0]
-				isOut := func() bool {
+				isBack := func() bool {
 					self, _ := flapping.View().Get(flapping.ID())
-					return self.Returning
+					return !self.Returning
 				}
 				succeed(t, r.Run(40*time.Second))
 				for range 4 { // the last delay is two minutes, and so outlasts the test
 					succeed(t, r.Run(10*time.Second))
-					succeed(t, r.Until(func() bool { return !isOut() }, 3*time.Minute))
+					succeed(t, r.Until(isBack, 3*time.Minute))
 					succeed(t, r.Run(10*time.Second))
-					r.Split(r.others)
+					r.Split(r.others[:1])
 					succeed(t, r.Run(12*time.Second))
 					r.Heal()
 				}
 				succeed(t, r.Run(40*time.Second))
-				if !isOut() {
+				if isBack() {
 					t.Fatal("the member is not needed, but has returned")
 				}
-				change(r.seeds[0], r.seeds[1])
-				succeed(t, r.Until(func() bool { return flapping.Contact().Majority }, time.Minute))
+				change(r)
+				isCurrent := func(n *sim.Node) bool { return !n.Running() || n.View().Freshness == hearsay.FreshnessCurrent }
+				succeed(t, r.Until(func() bool { return isBack() && isCurrent(r.seeds[0]) }, time.Minute))
 			})
 		})
 	}

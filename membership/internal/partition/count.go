@@ -1,7 +1,7 @@
 package partition
 
 // Count compares the members that a node reaches with those that it misses. It is the only way in which the
-// protocol asks "am I on the smaller side?", apart from the votes for the gossip lease.
+// protocol asks "am I on the smaller side?".
 //
 // The callers differ only in which deaths they count, because each has promised something else:
 //

@@ -93,13 +93,6 @@ func main() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
-	var hasVote atomic.Bool
-	go func() { waitForVote(node); hasVote.Store(true) }()
-	routes.HandleFunc("/voting", func(w http.ResponseWriter, _ *http.Request) {
-		if !hasVote.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-	})
 	server := &http.Server{Handler: routes}
 	go server.Serve(listener) // until Shutdown
 	select {
@@ -109,17 +102,6 @@ func main() {
 		must(node.Drain(ctx))
 		must(server.Shutdown(ctx))
 		must(node.Leave(ctx))
-	}
-}
-
-// waitForVote waits until the node has had the majority for long enough to have a full vote, and the others know that.
-func waitForVote(node *hearsay.Node) {
-	for since := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		if contact := node.Contact(); !contact.Majority {
-			since = time.Now()
-		} else if time.Since(since) > 2*contact.Lag {
-			return
-		}
 	}
 }
 

@@ -13,34 +13,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
-func TestContactEndsWithTheOtherMembersAndWithTheNode(t *testing.T) {
-	testenv.Virtual(t, func(t *testing.T) {
-		nodes := startAll(t, openMemory(t, time.Millisecond), "a", "b", "c")
-		for _, n := range nodes {
-			if contact := n.Contact(); contact.Majority || contact.Live || contact.Lag == 0 || contact.DeathLag == 0 {
-				t.Errorf("%s: the first result is %+v", n.ID(), contact)
-			}
-		}
-		after(3 * time.Second)
-		for _, n := range nodes {
-			if contact := n.Contact(); !contact.Majority || !contact.Live {
-				t.Errorf("%s: three nodes have %+v", n.ID(), contact)
-			}
-		}
-		_ = nodes[1].Close()
-		_ = nodes[2].Close()
-		after(3 * time.Second)
-		for _, n := range nodes {
-			if contact := n.Contact(); contact.Majority {
-				t.Errorf("%s: one of three nodes runs, and has %+v", n.ID(), contact)
-			}
-		}
-	})
-}
-
-// The smaller side of a split must not become a cluster with a majority of its own by a restart. Its state files have
+// The smaller side of a split must not become a cluster of its own by a restart. Its state files have
 // the others as addresses at first, and later as dead members.
-func TestRestartBehindASplitGivesNoMajority(t *testing.T) {
+func TestRestartBehindASplitGivesNoCurrentView(t *testing.T) {
 	testenv.Slow(t)
 	for _, splitFor := range []time.Duration{time.Second, 70 * time.Second} {
 		for _, isStaggered := range []bool{false, true} { // then the last one is isolated at its end
@@ -60,13 +35,12 @@ func testRestartBehindSplit(t *testing.T, network *memory.Network, splitFor time
 	}
 	begin := func(i byte) *hearsay.Node {
 		id := fmt.Sprint("n", i)
-		n := start(t, hearsay.Config{
+		return start(t, hearsay.Config{
 			NodeID: id, Cluster: cluster, Transport: memory.Config{Network: network, Address: address(i)},
 			Seeds: []string{address(0).String()}, StateFile: filepath.Join(dir, id),
 		})
-		n.Contact()
-		return n
 	}
+	isCurrent := func(n *hearsay.Node) bool { return n.View().Freshness == hearsay.FreshnessCurrent }
 	nodes := []*hearsay.Node{begin(0), begin(1), begin(2), begin(3), begin(4)}
 	awaitAll(t, nodes...)
 	after(10 * time.Second)
@@ -79,21 +53,13 @@ func testRestartBehindSplit(t *testing.T, network *memory.Network, splitFor time
 	for restart, lasts := range []int{130, 20} { // the first run outlasts a regular write of the file
 		n0, n1 := begin(0), begin(1)
 		for range lasts {
-			if after(500 * time.Millisecond); n0.Contact().Majority || n1.Contact().Majority {
-				t.Fatalf("restart %d: two of five members have the majority:\n%s", restart+1, dump(n0.View()))
+			if after(500 * time.Millisecond); isCurrent(n0) || isCurrent(n1) {
+				t.Fatalf("restart %d: two of five members have a current view:\n%s", restart+1, dump(n0.View()))
 			}
 		}
-		if !n0.Joined() || !n1.Joined() || !nodes[2].Contact().Majority {
-			t.Errorf("joined: %v and %v; the other side has %+v", n0.Joined(), n1.Joined(), nodes[2].Contact())
+		if !n0.Joined() || !n1.Joined() || !isCurrent(nodes[2]) {
+			t.Errorf("joined: %v and %v; the other side has\n%s", n0.Joined(), n1.Joined(), dump(nodes[2].View()))
 		}
 		_, _ = n0.Close(), n1.Close()
-	}
-}
-
-func BenchmarkContact(b *testing.B) {
-	n := start(b, quick(hearsay.Config{NodeID: "a", Transport: openMemory(b, time.Millisecond)("a")}))
-	b.ReportAllocs()
-	for b.Loop() {
-		n.Contact()
 	}
 }

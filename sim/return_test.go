@@ -10,60 +10,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// contacts counts the nodes with Majority and with Live.
-func contacts(nodes []*sim.Node) (majority, live int) {
-	for _, n := range nodes {
-		contact := n.Contact()
-		if contact.Majority {
-			majority++
-		}
-		if contact.Live {
-			live++
-		}
-	}
-	return majority, live
-}
-
-func TestQuietClusterKeepsContactWithoutMessages(t *testing.T) {
-	testenv.Slow(t)
-	for _, count := range []int{1, 2, 3, 5, 40} {
-		c := newCluster(t, sim.Options{Nodes: count, Seed: testenv.Seed(1), Converged: true})
-		if majority, live := contacts(c.Nodes()); majority+live > 0 {
-			t.Errorf("%d nodes: %d and %d have contact before they can know it", count, majority, live)
-		}
-		run(t, c, 3*time.Second)
-		before, _ := c.Sent()
-		for range 200 {
-			run(t, c, 100*time.Millisecond)
-			if majority, live := contacts(c.Nodes()); majority < count || live < count {
-				t.Fatalf("%d nodes: %d have Majority, and %d Live", count, majority, live)
-			}
-		}
-		// Each node probes 20 times. The ack of its probe before these may still be due.
-		if after, _ := c.Sent(); after-before > uint64((2*20+1)*count) {
-			t.Errorf("%d nodes sent %d datagrams in 20 s", count, after-before)
-		}
-	}
-}
-
-func TestSmallerSideOfASplitHasNoMajority(t *testing.T) {
-	c := newCluster(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)})
-	contacts(c.Nodes())
-	run(t, c, 5*time.Second)
-	c.Split(c.Nodes()[:2])
-	run(t, c, 4*time.Second)
-	smaller, _ := contacts(c.Nodes()[:2])
-	larger, _ := contacts(c.Nodes()[2:])
-	if smaller != 0 || larger != 3 {
-		t.Errorf("during the split, %d of 2 and %d of 3 have Majority", smaller, larger)
-	}
-	c.Heal()
-	run(t, c, time.Minute)
-	if majority, _ := contacts(c.Nodes()); majority != 5 {
-		t.Errorf("after the split, %d of 5 have Majority", majority)
-	}
-}
-
 // The service of a member must learn that others may have taken over its work, whatever the cause was.
 func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
 	testenv.Slow(t)
@@ -101,12 +47,10 @@ func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
 	}
 }
 
-// Each answer to a poll has the verdict against the node, which ends the poll.
 func TestReturningMemberSendsFewDatagrams(t *testing.T) {
 	testenv.Slow(t)
 	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
 		c := startHosts(t, sim.Options{Nodes: 6, Seed: seed})
-		contacts(c.Nodes())
 		run(t, c, 5*time.Second)
 		c.Split(c.Nodes()[:2])
 		run(t, c, 18*time.Second)

@@ -1,0 +1,87 @@
+package membership
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+)
+
+// startWithRun starts node i of a cluster with size members, as a driver does whose state file has last.
+func (c *cluster) startWithRun(i, size int, last Run) *testNode {
+	cfg := c.config(i)
+	cfg.Seed[0] = c.rng.Uint64()
+	coordinator, err := New(cfg)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	coordinator.RememberRun(c.now, last)
+	if len(last.Members) > 0 {
+		var others []netip.AddrPort
+		for other := range size {
+			if other != i {
+				others = append(others, addressOf(other))
+			}
+		}
+		coordinator.Rejoin(c.now, others)
+	}
+	return c.begin(cfg, coordinator, addressOf(0))
+}
+
+// formedWithRuns returns a cluster whose members save their Run, and their IDs.
+func formedWithRuns(t *testing.T, seed uint64, size int) (c *cluster, ids []string) {
+	c = newCluster(t, seed)
+	for i := range size {
+		ids = append(ids, c.startWithRun(i, size, Run{}).cfg.ID)
+	}
+	c.within(restTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+	return c, ids
+}
+
+// leaveInTurn stops all members, and returns their last Runs.
+func (c *cluster) leaveInTurn() (runs []Run) {
+	for _, n := range slices.Clone(c.nodes) {
+		if err := n.Leave(c.now); err != nil {
+			c.t.Fatal(err)
+		}
+		c.run(2*time.Second, nil)
+		runs = append(runs, *n.Run())
+	}
+	return runs
+}
+
+func TestRunHasTheMembersThatOutliveALeave(t *testing.T) {
+	c, ids := formedWithRuns(t, 4714, 3)
+	for i, run := range c.leaveInTurn() {
+		if !slices.Equal(run.Members, ids[i:]) || !slices.Equal(run.Outlivers, ids[i+1:]) {
+			t.Errorf("%s has saved %+v", ids[i], run)
+		}
+	}
+}
+
+func TestDeadMemberLingersInTheRun(t *testing.T) {
+	c, ids := formedWithRuns(t, 4715, 3)
+	n := c.nodes[0]
+	c.crash(c.nodes[2])
+	c.run(lingerPeriods*period, nil)
+	if n.View().Len() != 2 || !slices.Equal(n.Run().Members, ids) {
+		t.Errorf("just after a death, the Run is %+v", n.Run())
+	}
+	c.run(lingerPeriods*period, nil)
+	if !slices.Equal(n.Run().Members, ids[:2]) {
+		t.Errorf("long after a death, the Run is %+v", n.Run())
+	}
+}
+
+func TestRunOutlastsARestartAmongTooFewMembers(t *testing.T) {
+	c := newCluster(t, 4716)
+	last := Run{Members: []string{c.config(0).ID, c.config(1).ID, c.config(2).ID, c.config(3).ID}}
+	n := c.startWithRun(0, 4, last)
+	c.startWithRun(1, 4, last)
+	c.run(2*lingerPeriods*period, nil)
+	if n.View().Len() != 2 || !n.MissesLastRun() || !slices.Equal(n.Run().Members, last.Members) {
+		t.Fatalf("with half of the members, the Run is %+v", n.Run())
+	}
+	c.startWithRun(2, 4, last)
+	c.within(seedTime, "the Run has the present members", func() bool { return slices.Equal(n.Run().Members, last.Members[:3]) })
+}
