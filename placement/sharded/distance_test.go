@@ -29,7 +29,7 @@ func deployFarApart(t *testing.T, kind storeKind) *deployment {
 }
 
 // alwaysInTenures checks each tenure after each event.
-func (d *deployment) alwaysInTenures(name string, check func(*quorumRules) error) {
+func (d *deployment) alwaysInTenures(name string, check func(*tenure) error) {
 	d.Always(name, func() error {
 		for _, n := range d.running() {
 			for _, sh := range d.services[n.ID()].all {
@@ -52,7 +52,7 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 	for _, from := range d.hosts[:3] {
 		d.SetLink(from, leaver, sim.Link{Latency: distantRoundTrip * 2 / 3}) // it is the last to get a write
 	}
-	d.alwaysInTenures("writes wait for the in-sync replicas, and for nothing else", func(r *quorumRules) error {
+	d.alwaysInTenures("writes wait for the in-sync replicas, and for nothing else", func(r *tenure) error {
 		if !r.isServing() {
 			return nil
 		}
@@ -90,7 +90,7 @@ func TestNewReplicaDoesNotProlongATakeover(t *testing.T) {
 	testenv.Slow(t)
 	d := deployFarApart(t, inMemory)
 	firstEpochs := map[*tenure]epoch{}
-	d.alwaysInTenures("one epoch for a takeover", func(r *quorumRules) error {
+	d.alwaysInTenures("one epoch for a takeover", func(r *tenure) error {
 		if firstEpochs[r] == (epoch{}) {
 			firstEpochs[r] = r.set.epoch
 		}

@@ -72,13 +72,13 @@ package sharded
 //	map*.go             Map, which is built on typed requests
 //	http_*.go           Service.Handler and Service.All, and the calls that carry their requests
 //	peer*.go            calls between members, their authentication, missing links, and members that are too old
-//	replicate_*.go      tenures, followers, and the messages that move data
+//	tenure*.go          a leaseholder's takeover and in-sync sets; tenure_rules.go says why no confirmed change is lost
+//	replicate_*.go      followers, and the messages that move data
 //	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
 //	store_*.go          what a DurableStore keeps, to which quorum it belongs, and abandoned replicas
 //	operator.go         the decisions of an operator: accepting a loss, and what becomes of replicas that return
 //	clock.go            the service's use of the cluster time, and the monotonic time
 //	report*.go          findings, metrics and warnings
-//	quorum_*.go         the lease from the quorum, with in-sync sets; quorum_rules.go says why no confirmed change is lost
 //
 // The packages in internal know nothing of the service:
 //

@@ -19,16 +19,16 @@ import (
 
 // addLostValues adds the entries of those keys to a batch that it cannot bring because they are lost. They stay among its
 // problems unless the reply has them. The caller holds sh.mu.
-func (r *quorumRules) addLostValues(f *follower, b *batch) {
-	if !r.s.isMap {
+func (t *tenure) addLostValues(f *follower, b *batch) {
+	if !t.s.isMap {
 		return
 	}
 	for _, p := range b.problems {
-		d := r.shard.damageOf(string(p.Key))
+		d := t.shard.damageOf(string(p.Key))
 		if d == nil || d.failure != errNoIntactValue {
 			continue
 		}
-		e := r.shard.Get(d.entry.Key)
+		e := t.shard.Get(d.entry.Key)
 		b.Lost = append(b.Lost, shardedv1.LostValue{
 			Key:      p.Key,
 			Fence:    e.Fence,
@@ -36,18 +36,18 @@ func (r *quorumRules) addLostValues(f *follower, b *batch) {
 			Sum:      d.sum,
 			Bytes:    uint64(e.Size),
 			Expires:  e.Expires,
-			Replaces: r.mayImposeLoss(f, e),
+			Replaces: t.mayImposeLoss(f, e),
 		})
 	}
 }
 
 // mayImposeLoss reports whether a lost value may replace what a follower has of its key. That must wait while an in-sync replica
 // may be able to read the key: because it is absent, or because it has the version before an unconfirmed write.
-func (r *quorumRules) mayImposeLoss(f *follower, e keyindex.Entry) bool {
-	if f.isCurrent || r.hasRecordedEpoch(f) {
+func (t *tenure) mayImposeLoss(f *follower, e keyindex.Entry) bool {
+	if f.isCurrent || t.hasRecordedEpoch(f) {
 		return false
 	}
-	top := r.s.topology.Load()
+	top := t.s.topology.Load()
 	isAbsent := func(id string) bool {
 		m := top.member(id)
 		return id != top.self && (m == nil || m.isTooOld)
@@ -56,7 +56,7 @@ func (r *quorumRules) mayImposeLoss(f *follower, e keyindex.Entry) bool {
 		isBehind := other.filled < other.backlogEnd || other.sent < e.Change
 		return other.isCurrent && (isBehind || other.unsentKeys.byKey[e.Key] != nil)
 	}
-	return !slices.ContainsFunc(r.recordedSet.Members, isAbsent) && !slices.ContainsFunc(r.followers, mayLackVersion)
+	return !slices.ContainsFunc(t.recordedSet.Members, isAbsent) && !slices.ContainsFunc(t.followers, mayLackVersion)
 }
 
 // withoutTaken returns the problems of a batch, less those of the keys whose lost values the follower has taken.

@@ -14,7 +14,7 @@ import (
 // all members in memory. A replica that returns later is stale by its epoch, and yet may have the only copy of confirmed writes.
 // So may the disks of members that were started without their Stores by mistake. Such a replica is called abandoned.
 //
-// The epochs after a beginning carry its fencing token, their origin (quorum_epoch.go). A replica from before the origin refuses to
+// The epochs after a beginning carry its fencing token, their origin (tenure_epoch.go). A replica from before the origin refuses to
 // be overwritten or dropped, unless the beginning has superseded it. The member of an abandoned replica:
 //
 //   - takes it out of replication, so that it is neither served nor merged;
@@ -61,51 +61,51 @@ func (h history) supersedes(e epoch) bool {
 }
 
 // nextOrigin returns the origin of the tenure's epochs.
-func (r *quorumRules) nextOrigin() uint64 {
-	return min(r.history.origin, r.fence) // a replica of another group can have greater tokens
+func (t *tenure) nextOrigin() uint64 {
+	return min(t.history.origin, t.fence) // a replica of another group can have greater tokens
 }
 
 // originOver returns the origin that a replica with an epoch must check before it gives way, or 0 if it has nothing of its own.
-func (r *quorumRules) originOver(e epoch) uint64 {
-	if r.history.supersedes(e) {
+func (t *tenure) originOver(e epoch) uint64 {
+	if t.history.supersedes(e) {
 		return 0
 	}
-	return r.nextOrigin()
+	return t.nextOrigin()
 }
 
 // originFor is originOver for a follower.
-func (r *quorumRules) originFor(f *follower) uint64 {
+func (t *tenure) originFor(f *follower) uint64 {
 	hasEqualEntries := f.state.IsEqual && !f.state.IsEmpty // an empty replica must note the origin (shard.refillsFor)
-	if hasEqualEntries || slices.Contains(r.history.merged, f.member.process) {
+	if hasEqualEntries || slices.Contains(t.history.merged, f.member.process) {
 		return 0
 	}
-	return r.originOver(epochOf(f.state.Epoch))
+	return t.originOver(epochOf(f.state.Epoch))
 }
 
 // beginHistory notes that the shard begins without its in-sync replicas, and goes on from those with an epoch.
-func (r *quorumRules) beginHistory(latest epoch) {
-	r.history = history{origin: r.fence, superseded: []epoch{latest}}
-	recorded := epochOf(r.recordedSet.Epoch)
-	if r.s.disk != nil && r.wasInMemory() && latest.predates(recorded.origin) {
+func (t *tenure) beginHistory(latest epoch) {
+	t.history = history{origin: t.fence, superseded: []epoch{latest}}
+	recorded := epochOf(t.recordedSet.Epoch)
+	if t.s.disk != nil && t.wasInMemory() && latest.predates(recorded.origin) {
 		// The service goes back to its disks, and so gives up what a Store has got from memory meanwhile.
-		r.history.superseded = append(r.history.superseded, recorded)
+		t.history.superseded = append(t.history.superseded, recorded)
 	}
 }
 
 // latestAbandoned returns the latest epoch among the abandoned replicas that have responded, or zero. Once the replicas in memory
 // are lost, these count for more than what a Store has got from memory just before its member withdrew.
-func (r *quorumRules) latestAbandoned(answered []*follower) (latest epoch) {
-	if !r.wasInMemory() {
+func (t *tenure) latestAbandoned(answered []*follower) (latest epoch) {
+	if !t.wasInMemory() {
 		return epoch{}
 	}
-	recorded := historyOf(&r.recordedSet)
+	recorded := historyOf(&t.recordedSet)
 	consider := func(e epoch, isEmpty bool) {
 		isAbandoned := !isEmpty && e.predates(recorded.origin) && !recorded.supersedes(e)
 		if isAbandoned && latest.isBefore(e) {
 			latest = e
 		}
 	}
-	consider(r.shard.epoch, r.shard.Len() == 0)
+	consider(t.shard.epoch, t.shard.Len() == 0)
 	for _, f := range answered {
 		consider(epochOf(f.state.Epoch), f.state.IsEmpty)
 	}

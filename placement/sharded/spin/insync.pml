@@ -1,9 +1,9 @@
 /*
- * The in-sync set of one shard (quorum_rules.go), with one key and three replicas. `.ci/step models` checks it.
+ * The in-sync set of one shard (tenure_rules.go), with one key and three replicas. `.ci/step models` checks it.
  *
  * At any time the lock can pass to any member, and the holder can give up on any replica. One message can arrive at any later
  * time. The disk of replica 0 can be emptied, or restored from a backup. If that has the recorded epoch, the model assumes
- * that another replica with that epoch exists, and that a holder without a witness reaches all that are in sync (quorum_witness.go).
+ * that another replica with that epoch exists, and that a holder without a witness reaches all that are in sync (tenure_witness.go).
  *
  * Claim: neither an answer nor an in-sync replica is older than an earlier answer. So no write is lost, and no deleted key returns.
  *

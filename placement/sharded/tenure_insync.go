@@ -14,7 +14,7 @@ import (
 // has a name, its epoch. To change the set, the leaseholder makes a new epoch, has all remaining replicas store it, and
 // then records it in the quorum. Replicas with an older epoch are stale from then on.
 //
-// quorumRules.advance calls evictFailed and reviewSet, with shard.mu held. quorum_rules.go says why this is safe, and
+// tenure.advance calls evictFailed and reviewSet, with shard.mu held. tenure_rules.go says why this is safe, and
 // replicate_follower.go describes the roles of followers.
 
 // inSyncSet is the latest epoch of a tenure. The set consists of the leaseholder and the followers for which staysInSet is true.
@@ -62,113 +62,113 @@ func (s *Service) minReplicasOf(copies int) int {
 
 // evictFailed gives up on the followers that are gone, do not respond, or cannot store all keys. If the leaseholder was
 // fetching data from one of them, or needs to, the tenure begins anew.
-func (r *quorumRules) evictFailed(top *topology) {
-	for i := len(r.followers) - 1; i >= 0; i-- {
-		f := r.followers[i]
+func (t *tenure) evictFailed(top *topology) {
+	for i := len(t.followers) - 1; i >= 0; i-- {
+		f := t.followers[i]
 		isSilent := !f.silentSince.IsZero() && top.now.Sub(f.silentSince) > top.timing.replicaPatience()
-		hasEnded := f.session == 0 || f.isGone(top) || r.s.links.isMissing(f.member.ID)
+		hasEnded := f.session == 0 || f.isGone(top) || t.s.links.isMissing(f.member.ID)
 		isFailing := isSilent && f.problem != nil
 		delaysWrites := isSilent && f.isAwaited()
 		// A stale replica gets the epoch only once it has all keys, so a key that it cannot take blocks the epoch.
-		blocksEpoch := r.owesEpoch(f) && !f.isCurrent && len(f.unsentKeys.keys) > 0
+		blocksEpoch := t.owesEpoch(f) && !f.isCurrent && len(f.unsentKeys.keys) > 0
 		isLost := hasEnded || isFailing
 		switch {
 		case f.role == roleIdle: // nothing depends on it
-		case f.role == roleSource && isLost, r.needsMerge(f):
-			r.restart()
+		case f.role == roleSource && isLost, t.needsMerge(f):
+			t.restart()
 			return
 		case hasEnded || blocksEpoch:
-			r.evict(i, top)
+			t.evict(i, top)
 		case delaysWrites || isFailing:
-			if r.set.shunned == nil {
-				r.set.shunned = map[*process]time.Time{}
+			if t.set.shunned == nil {
+				t.set.shunned = map[*process]time.Time{}
 			}
-			r.set.shunned[f.member.process] = top.now.Add(top.timing.evictionCooldown())
-			r.evict(i, top)
+			t.set.shunned[f.member.process] = top.now.Add(top.timing.evictionCooldown())
+			t.evict(i, top)
 		}
 	}
 }
 
 // needsMerge reports whether the shard lacks a follower that has returned with the recorded epoch, and that cannot be overwritten
 // because a key fails. A new takeover accepts its replica as in sync, and so also gets its version of that key.
-func (r *quorumRules) needsMerge(f *follower) bool {
+func (t *tenure) needsMerge(f *follower) bool {
 	isBlocked := f.role == roleFilling && !f.isCurrent && len(f.unsentKeys.keys) > 0
-	return r.shortage != "" && isBlocked && r.hasRecordedEpoch(f)
+	return t.shortage != "" && isBlocked && t.hasRecordedEpoch(f)
 }
 
 // hasRecordedEpoch reports whether a follower began its session with the epoch that the quorum has on record, or a later one.
-func (r *quorumRules) hasRecordedEpoch(f *follower) bool {
-	if r.recordedSet.Epoch == nil {
+func (t *tenure) hasRecordedEpoch(f *follower) bool {
+	if t.recordedSet.Epoch == nil {
 		return false
 	}
-	theirs, recorded := epochOf(f.state.Epoch), epochOf(r.recordedSet.Epoch)
+	theirs, recorded := epochOf(f.state.Epoch), epochOf(t.recordedSet.Epoch)
 	return theirs.group == recorded.group && !theirs.isBefore(recorded)
 }
 
 // evict replaces the follower at an index with an idle one. If it was in the set, nothing is confirmed until the next epoch
 // is recorded.
-func (r *quorumRules) evict(i int, top *topology) {
-	f := r.followers[i]
+func (t *tenure) evict(i int, top *topology) {
+	f := t.followers[i]
 	f.cancel()
 	if f.isAwaited() {
-		r.evicted = append(r.evicted, f)
-		r.set.state = epochDue
+		t.evicted = append(t.evicted, f)
+		t.set.state = epochDue
 	}
-	r.followers = slices.Delete(r.followers, i, i+1)
+	t.followers = slices.Delete(t.followers, i, i+1)
 	if top.member(f.member.ID) != nil {
-		r.addFollower(top.member(f.member.ID))
+		t.addFollower(top.member(f.member.ID))
 	}
 }
 
 // reviewSet takes the next steps towards a recorded set that consists of the owners.
-func (r *quorumRules) reviewSet(top *topology) {
-	set := &r.set
+func (t *tenure) reviewSet(top *topology) {
+	set := &t.set
 	maps.DeleteFunc(set.shunned, func(_ *process, until time.Time) bool { return top.now.After(until) })
 	if set.state == epochRecorded {
-		r.retireSpares(top)
+		t.retireSpares(top)
 	}
-	for _, f := range slices.Backward(r.followers) {
-		if f.role == roleIdle && f.session != 0 && r.needsReplica(f, top) {
-			r.fill(f)
+	for _, f := range slices.Backward(t.followers) {
+		if f.role == roleIdle && f.session != 0 && t.needsReplica(f, top) {
+			t.fill(f)
 		}
-		if r.shouldJoinSet(f, top) {
+		if t.shouldJoinSet(f, top) {
 			f.role = roleAwaited
 			set.state = epochDue
 		}
 	}
-	if r.isEpochOld(top.now) {
+	if t.isEpochOld(top.now) {
 		set.state = epochDue
 	}
-	if set.state == epochDue && r.hasEnoughReplicas(top) && !slices.ContainsFunc(r.followers, (*follower).isAlmostInSync) {
-		r.offerEpoch(top)
+	if set.state == epochDue && t.hasEnoughReplicas(top) && !slices.ContainsFunc(t.followers, (*follower).isAlmostInSync) {
+		t.offerEpoch(top)
 	}
-	if set.state == epochOffered && set.isStored && !slices.ContainsFunc(r.followers, r.owesEpoch) {
-		r.recordEpoch()
+	if set.state == epochOffered && set.isStored && !slices.ContainsFunc(t.followers, t.owesEpoch) {
+		t.recordEpoch()
 	}
 }
 
 // retireSpares begins to remove the replicas that the shard can do without, all with one epoch.
-func (r *quorumRules) retireSpares(top *topology) {
-	for i, f := range slices.Backward(r.followers) {
+func (t *tenure) retireSpares(top *topology) {
+	for i, f := range slices.Backward(t.followers) {
 		switch {
-		case f.role == roleIdle || !r.isSpare(f, top): // it is already out, or still needed
+		case f.role == roleIdle || !t.isSpare(f, top): // it is already out, or still needed
 		case f.isAwaited():
 			f.role = roleRetiring
-			r.set.state = epochDue
+			t.set.state = epochDue
 		default:
-			r.evict(i, top)
+			t.evict(i, top)
 		}
 	}
 }
 
 // shouldJoinSet reports whether a follower has been filled, or is needed again before it has retired.
-func (r *quorumRules) shouldJoinSet(f *follower, top *topology) bool {
+func (t *tenure) shouldJoinSet(f *follower, top *topology) bool {
 	switch {
 	case f.role == roleRetiring:
-		return !r.isSpare(f, top) || r.count((*follower).staysInSet) < r.s.minReplicas()
+		return !t.isSpare(f, top) || t.count((*follower).staysInSet) < t.s.minReplicas()
 	case f.role != roleFilling:
 		return false
-	case !r.isServing() && r.set.state != epochDue: // requests wait for the first epoch, and a further replica would restart it
+	case !t.isServing() && t.set.state != epochDue: // requests wait for the first epoch, and a further replica would restart it
 		return false
 	}
 	hasAllKeys := f.isCurrent || len(f.unsentKeys.keys) == 0
@@ -179,26 +179,26 @@ func (r *quorumRules) shouldJoinSet(f *follower, top *topology) bool {
 func (f *follower) isAlmostInSync() bool { return f.role == roleFilling && f.isCurrent }
 
 // fill begins to send the shard to an idle follower, provided that the comparison from the start of its session still holds.
-func (r *quorumRules) fill(f *follower) {
+func (t *tenure) fill(f *follower) {
 	switch {
 	case f.isSending && f.isDismissing: // wait until the follower has dropped its replica
-	case f.isDismissing, f.openedIn != r.tombstoneHorizon:
+	case f.isDismissing, f.openedIn != t.tombstoneHorizon:
 		// Either replica may have changed since the comparison. A new session compares them again.
 		f.session = 0
 	default:
-		r.assign(f, roleFilling)
+		t.assign(f, roleFilling)
 	}
 }
 
 // isEpochOld reports whether the recorded epoch has outlived epochLifetime, and the shard has changed since.
-func (r *quorumRules) isEpochOld(now time.Time) bool {
-	return r.set.state == epochRecorded && r.shard.Changes > r.set.changes && now.Sub(r.set.madeAt) >= epochLifetime
+func (t *tenure) isEpochOld(now time.Time) bool {
+	return t.set.state == epochRecorded && t.shard.Changes > t.set.changes && now.Sub(t.set.madeAt) >= epochLifetime
 }
 
 // count returns 1 for the leaseholder, plus the number of followers that meet a condition.
-func (r *quorumRules) count(includes func(*follower) bool) int {
+func (t *tenure) count(includes func(*follower) bool) int {
 	count := 1
-	for _, f := range r.followers {
+	for _, f := range t.followers {
 		if includes(f) {
 			count++
 		}
@@ -207,9 +207,9 @@ func (r *quorumRules) count(includes func(*follower) bool) int {
 }
 
 // members returns the sorted IDs of the members of the next epoch.
-func (r *quorumRules) members() []string {
-	ids := []string{r.s.node.ID()}
-	for _, f := range r.followers {
+func (t *tenure) members() []string {
+	ids := []string{t.s.node.ID()}
+	for _, f := range t.followers {
 		if f.staysInSet() {
 			ids = addSorted(ids, f.member.ID)
 		}
@@ -218,41 +218,41 @@ func (r *quorumRules) members() []string {
 }
 
 // hasEnoughReplicas reports whether the next epoch would have minReplicas. It keeps the reason in tenure.shortage if not.
-func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
-	members, needed := r.members(), r.s.minReplicas()
+func (t *tenure) hasEnoughReplicas(top *topology) bool {
+	members, needed := t.members(), t.s.minReplicas()
 	if len(members) >= needed {
-		r.shortage = ""
+		t.shortage = ""
 		return true
 	}
-	absent := slices.DeleteFunc(slices.Clone(r.recordedSet.Members), func(id string) bool { return slices.Contains(members, id) })
+	absent := slices.DeleteFunc(slices.Clone(t.recordedSet.Members), func(id string) bool { return slices.Contains(members, id) })
 	awaitsDeployment := len(absent) == 0 && len(top.notDeployed) > 0
-	if r.shortage == "" || r.awaitsDeployment && !awaitsDeployment {
-		r.shortSince = top.now
+	if t.shortage == "" || t.awaitsDeployment && !awaitsDeployment {
+		t.shortSince = top.now
 	}
-	r.awaitsDeployment = awaitsDeployment
-	r.shortage = fmt.Sprintf("only %s has an in-sync replica, and Copies %d needs %d",
-		strings.Join(members, " and "), r.s.config.Placement.Copies, needed)
+	t.awaitsDeployment = awaitsDeployment
+	t.shortage = fmt.Sprintf("only %s has an in-sync replica, and Copies %d needs %d",
+		strings.Join(members, " and "), t.s.config.Placement.Copies, needed)
 	if len(absent) > 0 {
-		r.shortage += "; missing: " + membersOr(absent, "")
-	} else if r.awaitsDeployment {
-		r.shortage += "; it is not deployed on " + membersOr(top.notDeployed, "")
+		t.shortage += "; missing: " + membersOr(absent, "")
+	} else if t.awaitsDeployment {
+		t.shortage += "; it is not deployed on " + membersOr(top.notDeployed, "")
 	}
 	return false
 }
 
 // offerEpoch makes a new epoch, and starts to store it here. The followers get it with their next batches.
-func (r *quorumRules) offerEpoch(top *topology) {
-	sh, set := r.shard, &r.set
+func (t *tenure) offerEpoch(top *topology) {
+	sh, set := t.shard, &t.set
 	sh.epochs++
-	e := epoch{r.charter.Group, r.fence, sh.epochs, r.nextOrigin()}
+	e := epoch{t.charter.Group, t.fence, sh.epochs, t.nextOrigin()}
 	set.epoch = e
 	set.state = epochOffered
 	set.changes = sh.Changes
 	set.madeAt = top.now
 	set.isStored = false
 	// Note that the replica has all confirmed changes, which holds until the count of gaps in the lease (lapses) rises.
-	sh.setComplete(r.lapses) // now, or a follower could become ready first, and the placement would move the shard to it
-	r.background(func() error { return r.storeEpoch(e) }, func() {
+	sh.setComplete(t.lapses) // now, or a follower could become ready first, and the placement would move the shard to it
+	t.background(func() error { return t.storeEpoch(e) }, func() {
 		if set.epoch == e {
 			set.isStored = true
 		}
@@ -260,65 +260,65 @@ func (r *quorumRules) offerEpoch(top *topology) {
 }
 
 // storeEpoch gives an epoch to the leaseholder's own replica.
-func (r *quorumRules) storeEpoch(e epoch) error {
-	if err := r.pruneOwn(); err != nil {
+func (t *tenure) storeEpoch(e epoch) error {
+	if err := t.pruneOwn(); err != nil {
 		return err
 	}
-	if err := r.exclusively(func() error { return r.shard.setEpoch(e) }); err != nil {
+	if err := t.exclusively(func() error { return t.shard.setEpoch(e) }); err != nil {
 		return err
 	}
-	return r.s.disk.flush(r.ctx)
+	return t.s.disk.flush(t.ctx)
 }
 
 // owesEpoch reports whether a follower has yet to store the offered epoch.
-func (r *quorumRules) owesEpoch(f *follower) bool {
-	return r.set.state == epochOffered && f.staysInSet() && f.epoch != r.set.epoch
+func (t *tenure) owesEpoch(f *follower) bool {
+	return t.set.state == epochOffered && f.staysInSet() && f.epoch != t.set.epoch
 }
 
 // recordEpoch starts to write the epoch to the quorum. The result is ignored if the set has changed again meanwhile.
-func (r *quorumRules) recordEpoch() {
-	set, e := &r.set, r.set.epoch
-	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.recordedSet.IsOriginal}
-	record.Superseded = r.history.encodeSuperseded()
-	record.StoredType = r.s.binding.typeOnDisk()
+func (t *tenure) recordEpoch() {
+	set, e := &t.set, t.set.epoch
+	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: t.members(), IsOriginal: t.recordedSet.IsOriginal}
+	record.Superseded = t.history.encodeSuperseded()
+	record.StoredType = t.s.binding.typeOnDisk()
 	record.Storage = shardedv1.StorageMemory
-	if r.s.disk != nil {
+	if t.s.disk != nil {
 		record.Storage = shardedv1.StorageDisk
 	}
 	set.state = epochRecording
-	r.background(func() error { return r.writeSet(e.number, record) }, func() {
+	t.background(func() error { return t.writeSet(e.number, record) }, func() {
 		if set.state == epochRecording && set.epoch == e {
-			r.noteRecorded(record)
+			t.noteRecorded(record)
 		}
 	})
 }
 
 // noteRecorded lets go of the replicas that the recorded set leaves out. After the first set of a tenure, it begins to serve.
-func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
-	r.set.state = epochRecorded
-	r.evicted = nil
-	r.recordedSet = *record
-	r.shard.lastRecorded = record
-	for i, f := range slices.Backward(r.followers) {
+func (t *tenure) noteRecorded(record *shardedv1.InSyncSet) {
+	t.set.state = epochRecorded
+	t.evicted = nil
+	t.recordedSet = *record
+	t.shard.lastRecorded = record
+	for i, f := range slices.Backward(t.followers) {
 		f.isCurrent = f.staysInSet()
 		if f.role == roleRetiring {
 			f.role = roleIdle // its replica is stale now
-			r.evict(i, r.s.topology.Load())
+			t.evict(i, t.s.topology.Load())
 		}
 	}
-	if len(record.Members) >= r.s.config.Placement.Copies {
-		r.underreplicatedSince = time.Time{}
-	} else if r.underreplicatedSince.IsZero() {
-		r.underreplicatedSince = r.s.node.Now()
+	if len(record.Members) >= t.s.config.Placement.Copies {
+		t.underreplicatedSince = time.Time{}
+	} else if t.underreplicatedSince.IsZero() {
+		t.underreplicatedSince = t.s.node.Now()
 	}
-	if r.isServing() {
+	if t.isServing() {
 		return
 	}
-	if r.mayLackData {
-		r.s.reporter.noteBeginning(r.shard.number, r.missing, r.s.node.Now())
+	if t.mayLackData {
+		t.s.reporter.noteBeginning(t.shard.number, t.missing, t.s.node.Now())
 	}
-	r.phase = phaseServing
-	r.waitReason = ""
-	r.confirmed = r.set.changes
-	r.s.wake()
+	t.phase = phaseServing
+	t.waitReason = ""
+	t.confirmed = t.set.changes
+	t.s.wake()
 }

@@ -16,7 +16,7 @@ import (
 // replica. A takeover without one first hears each member of the recorded set that is running.
 //
 // Merging such a replica revives no key, because only tombstones from before the recorded epoch are forgotten (mayForget).
-// quorumRules.advance calls this file with shard.mu held.
+// tenure.advance calls this file with shard.mu held.
 
 // hearing is the wait of a takeover for one member of the recorded set.
 type hearing struct {
@@ -29,71 +29,71 @@ type hearing struct {
 }
 
 // isWitness reports whether a replica is beyond doubt, given the first and the latest epoch that its process has stored.
-func (r *quorumRules) isWitness(first, latest epoch) bool {
-	wasInSet := first != epoch{} && !r.floor.isBefore(first)
-	return wasInSet && r.isCurrent(latest)
+func (t *tenure) isWitness(first, latest epoch) bool {
+	wasInSet := first != epoch{} && !t.floor.isBefore(first)
+	return wasInSet && t.isCurrent(latest)
 }
 
 // lacksWitness reports whether the takeover relies on the recorded set, and all replicas that it has merged may be backups.
-func (r *quorumRules) lacksWitness() bool {
-	if r.s.disk == nil || r.recordedSet.Epoch == nil || r.mayLackData {
+func (t *tenure) lacksWitness() bool {
+	if t.s.disk == nil || t.recordedSet.Epoch == nil || t.mayLackData {
 		return false
 	}
 	isMergedWitness := func(f *follower) bool {
-		return f.isCurrent && r.isWitness(epochOf(f.state.FirstEpoch), epochOf(f.state.Epoch))
+		return f.isCurrent && t.isWitness(epochOf(f.state.FirstEpoch), epochOf(f.state.Epoch))
 	}
-	return !r.isWitness(r.shard.firstEpoch, r.shard.epoch) && !slices.ContainsFunc(r.followers, isMergedWitness)
+	return !t.isWitness(t.shard.firstEpoch, t.shard.epoch) && !slices.ContainsFunc(t.followers, isMergedWitness)
 }
 
 // mayBeAhead reports whether a member may have confirmed changes that the takeover has not seen.
-func (r *quorumRules) mayBeAhead(id string) bool {
-	return slices.Contains(r.recordedSet.Members, id) && !r.hearings[id].isOver && r.lacksWitness()
+func (t *tenure) mayBeAhead(id string) bool {
+	return slices.Contains(t.recordedSet.Members, id) && !t.hearings[id].isOver && t.lacksWitness()
 }
 
 // hearRecordedSet sets tenure.waitReason while the first epoch must wait for members that may be ahead. All in-sync replicas
 // that have responded are merged by now.
-func (r *quorumRules) hearRecordedSet(top *topology) {
+func (t *tenure) hearRecordedSet(top *topology) {
 	var awaited []string
-	for _, id := range r.recordedSet.Members {
-		if id == top.self || !r.mayBeAhead(id) {
+	for _, id := range t.recordedSet.Members {
+		if id == top.self || !t.mayBeAhead(id) {
 			continue
 		}
-		if r.continueHearing(id, top) {
+		if t.continueHearing(id, top) {
 			awaited = append(awaited, id)
 		}
 	}
-	r.waitReason = ""
+	t.waitReason = ""
 	if len(awaited) > 0 {
-		r.waitReason = "all replicas that have answered have restarted, and may lack writes that are on " + membersOr(awaited, "")
+		t.waitReason = "all replicas that have answered have restarted, and may lack writes that are on " + membersOr(awaited, "")
 	}
 }
 
 // continueHearing updates the hearing of a member, and reports whether the leaseholder still waits for it.
-func (r *quorumRules) continueHearing(id string, top *topology) bool {
-	if r.hasResponded(id) {
-		r.hearings[id] = hearing{isOver: true}
+func (t *tenure) continueHearing(id string, top *topology) bool {
+	if t.hasResponded(id) {
+		t.hearings[id] = hearing{isOver: true}
 		return false
 	}
 	m, isKnown := top.view.Get(id)
-	if !isKnown || !m.Status.Live() || r.refusesSessions(id, top) {
-		delete(r.hearings, id)
+	if !isKnown || !m.Status.Live() || t.refusesSessions(id, top) {
+		delete(t.hearings, id)
 		return false
 	}
-	h := r.hearings[id]
+	h := t.hearings[id]
 	isStillLoading := m.Generation == h.first.Generation && slices.Contains(top.loading, id)
 	if h.until.IsZero() || isStillLoading {
 		h = hearing{first: m, until: top.now.Add(top.timing.startPatience())}
-		r.hearings[id] = h
+		t.hearings[id] = h
 	}
 	return top.now.Before(h.until)
 }
 
 // refusesSessions reports whether a member has withdrawn from the service and fails its messages, as with a failed disk.
-func (r *quorumRules) refusesSessions(id string, top *topology) bool {
+func (t *tenure) refusesSessions(id string, top *topology) bool {
 	m := top.member(id)
 	if m == nil || top.eligible[id] || m.advert.IsStarting {
 		return false
 	}
-	f := r.follower(id)
+	f := t.follower(id)
 	return f == nil || f.problem != nil
 }

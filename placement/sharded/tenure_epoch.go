@@ -9,7 +9,7 @@ import (
 
 // epoch names one version of a shard's in-sync set: the replicas that have all confirmed changes. Each replica stores its
 // epoch, and the value of the shard's lock in the quorum has the latest one, so a comparison shows whether a replica is
-// in sync (quorum_rules.go). A replica that is in no set has the zero epoch.
+// in sync (tenure_rules.go). A replica that is in no set has the zero epoch.
 type epoch struct {
 	// group identifies the Raft group that granted the lock.
 	group uint64

@@ -8,54 +8,54 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
-// This file decides which members should be in a shard's in-sync set, and quorum_insync.go carries that out. The aim is a
+// This file decides which members should be in a shard's in-sync set, and tenure_insync.go carries that out. The aim is a
 // set that consists of the shard's owners, without copying whole shards for a member that only restarts. No confirmed
 // change depends on these decisions. A member is eligible if it may own shards, which a draining member may not.
 
 // needsReplica reports whether an idle follower with a session should join the set.
-func (r *quorumRules) needsReplica(f *follower, top *topology) bool {
-	if r.s.links.isMissing(f.member.ID) {
+func (t *tenure) needsReplica(f *follower, top *topology) bool {
+	if t.s.links.isMissing(f.member.ID) {
 		return false
 	}
-	_, isShunned := r.set.shunned[f.member.process] // it was recently evicted for not responding
-	isWelcome := top.isOwner(r.shard.number, f.member.ID) && !isShunned
-	return isWelcome || r.count(r.sendsTo) < r.s.minReplicas()
+	_, isShunned := t.set.shunned[f.member.process] // it was recently evicted for not responding
+	isWelcome := top.isOwner(t.shard.number, f.member.ID) && !isShunned
+	return isWelcome || t.count(t.sendsTo) < t.s.minReplicas()
 }
 
 // needsNewReplica reports whether a follower that has nothing of the shard should get it.
-func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
-	if number := r.shard.number; !top.isOwner(number, f.member.ID) || top.firstOwner(number) != top.self {
+func (t *tenure) needsNewReplica(f *follower, top *topology) bool {
+	if number := t.shard.number; !top.isOwner(number, f.member.ID) || top.firstOwner(number) != top.self {
 		return false
 	}
 	if !top.awaitsRestart() || f.member.advert.IsStarting {
 		return true
 	}
 	// A member is expected back. Copy the shard only if the takeover has got the data, and too few replicas stay.
-	return r.phase >= phaseRecording && !r.outlastsRestart(top, r.sendsTo)
+	return t.phase >= phaseRecording && !t.outlastsRestart(top, t.sendsTo)
 }
 
 // outlastsRestart reports whether the shard can wait for a member's restart without a new replica. That takes enough
 // replicas on eligible members, counting the leaseholder and the followers that meet a condition.
-func (r *quorumRules) outlastsRestart(top *topology, includes func(*follower) bool) bool {
-	staying := r.count(func(f *follower) bool {
+func (t *tenure) outlastsRestart(top *topology, includes func(*follower) bool) bool {
+	staying := t.count(func(f *follower) bool {
 		return includes(f) && top.eligible[f.member.ID]
 	})
-	return top.eligible[top.self] && staying >= max(r.s.minReplicas(), 2)
+	return top.eligible[top.self] && staying >= max(t.s.minReplicas(), 2)
 }
 
 // isSpare reports whether the shard can do without the replica of a follower, usually because all owners are in the set. An
 // owner counts even if it is suspect: if it has crashed, it cannot store the next epoch, and no replica is dropped before
 // that.
-func (r *quorumRules) isSpare(f *follower, top *topology) bool {
-	owners := top.table.OwnersOf(r.shard.number)
+func (t *tenure) isSpare(f *follower, top *topology) bool {
+	owners := top.table.OwnersOf(t.shard.number)
 	switch {
-	case slices.Contains(owners, f.member.ID) || top.firstOwner(r.shard.number) != top.self:
+	case slices.Contains(owners, f.member.ID) || top.firstOwner(t.shard.number) != top.self:
 		return false
-	case top.awaitsRestart() && !top.eligible[f.member.ID] && r.outlastsRestart(top, (*follower).staysInSet):
+	case top.awaitsRestart() && !top.eligible[f.member.ID] && t.outlastsRestart(top, (*follower).staysInSet):
 		return true
 	}
-	return len(owners) >= r.s.minSuccessors() && !slices.ContainsFunc(owners[1:], func(id string) bool {
-		owner := r.follower(id)
+	return len(owners) >= t.s.minSuccessors() && !slices.ContainsFunc(owners[1:], func(id string) bool {
+		owner := t.follower(id)
 		return owner == nil || !owner.staysInSet()
 	})
 }

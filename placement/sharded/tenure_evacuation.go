@@ -17,7 +17,7 @@ import (
 //
 // The copy is current exactly if the original is, although the quorum does not know of it:
 //
-//   - The member first ends its own tenure and session. No further change is confirmed under its epoch then (quorum_rules.go).
+//   - The member first ends its own tenure and session. No further change is confirmed under its epoch then (tenure_rules.go).
 //   - The copy breaks off if a leaseholder turns up at either member, and the epoch comes last.
 //   - A keeper that has the same epoch or a later one needs no copy, and is never overwritten.
 
@@ -53,9 +53,9 @@ func (s *Service) keepers(top *topology) []*member {
 
 // deadKeepers returns the dead members that the leaseholder or a follower has seen vanish with replicas. They may have got these
 // in an evacuation, and so be in no recorded set.
-func (r *quorumRules) deadKeepers(top *topology) []string {
-	missing := r.s.absences.missingMembers()
-	for _, f := range r.followers {
+func (t *tenure) deadKeepers(top *topology) []string {
+	missing := t.s.absences.missingMembers()
+	for _, f := range t.followers {
 		missing = addSorted(missing, f.state.Missing...)
 	}
 	return slices.DeleteFunc(missing, func(id string) bool {

@@ -12,7 +12,7 @@ import (
 // This file has what a stopping member decides from the state of the quorum. service_drain.go calls it.
 //
 // A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping, as long as its volume is kept.
-// A replica in memory ends with its process, so it moves even while the voters are stopped (quorum_evacuation.go).
+// A replica in memory ends with its process, so it moves even while the voters are stopped (tenure_evacuation.go).
 // If all members stop cleanly, the last ones tell the quorum that the data up to some fencing token is discarded. Otherwise
 // the next leaseholders would wait for that data forever.
 

@@ -11,10 +11,10 @@ import "slices"
 // replicas are the in-sync set. Each of them has all confirmed changes, because:
 //
 //  1. A leaseholder gives an epoch only to replicas that have all its entries and no others. From then on, it confirms no
-//     change without them (quorum_insync.go).
+//     change without them (tenure_insync.go).
 //  2. To go on without one, it gives a new epoch to the rest, and then records that in the quorum. Until then it confirms
 //     only what that replica has too, and nothing if it has failed.
-//  3. A new leaseholder takes its entries only from in-sync replicas, of which one is enough (quorum_takeover.go). It
+//  3. A new leaseholder takes its entries only from in-sync replicas, of which one is enough (tenure_takeover.go). It
 //     records an epoch of its own before it serves. That makes all replicas stale that it has not reached, or that an
 //     earlier leaseholder still writes to.
 //  4. A stale replica is overwritten, and never merged (replicate_overwrite.go). So it revives no deleted key, however old
@@ -22,19 +22,17 @@ import "slices"
 //  5. A replica has one session at a time, and a leaseholder checks its lease after it has opened one. So no message of an
 //     earlier leaseholder takes effect after the next leaseholder has seen the replica.
 //
-// A recent backup has the epoch without all its changes. quorum_witness.go keeps it from overwriting a running replica.
+// A recent backup has the epoch without all its changes. tenure_witness.go keeps it from overwriting a running replica.
 //
 // Otherwise, failure detection only decides when a leaseholder gives up on a replica. spin/insync.pml is a model of these rules.
 
-type quorumRules = tenure
-
 // follow keeps a follower for each member that has or should have a replica. After a gap in the lease, the tenure begins anew.
-func (r *quorumRules) follow(top *topology) {
-	if top.lapses != r.lapses {
-		r.restart()
+func (t *tenure) follow(top *topology) {
+	if top.lapses != t.lapses {
+		t.restart()
 		return
 	}
-	r.followers = slices.DeleteFunc(r.followers, func(f *follower) bool {
+	t.followers = slices.DeleteFunc(t.followers, func(f *follower) bool {
 		isGone := f.isGone(top)
 		if !isGone {
 			f.update(top.member(f.member.ID))
@@ -42,94 +40,94 @@ func (r *quorumRules) follow(top *topology) {
 		if f.role != roleIdle {
 			return false // only evictFailed may remove it, because the in-sync set can depend on it
 		}
-		isRelevant := r.concerns(f.member, top) || f.isJustDismissed(top)
+		isRelevant := t.concerns(f.member, top) || f.isJustDismissed(top)
 		if isRelevant && !isGone {
 			return false
 		}
 		f.cancel()
 		return true
 	})
-	r.addFollowers(top)
+	t.addFollowers(top)
 }
 
-func (r *quorumRules) addFollowers(top *topology) {
+func (t *tenure) addFollowers(top *topology) {
 	for _, m := range top.others {
-		if r.concerns(m, top) {
-			r.addFollower(m)
+		if t.concerns(m, top) {
+			t.addFollower(m)
 		}
 	}
 }
 
 // concerns reports whether a member has a replica, or should have one.
-func (r *quorumRules) concerns(m *member, top *topology) bool {
-	return r.mayHaveReplica(m) || top.isOwner(r.shard.number, m.ID)
+func (t *tenure) concerns(m *member, top *topology) bool {
+	return t.mayHaveReplica(m) || top.isOwner(t.shard.number, m.ID)
 }
 
 // mayHaveReplica reports whether a member advertises a usable replica or, during the takeover, is in the recorded set.
-func (r *quorumRules) mayHaveReplica(m *member) bool {
+func (t *tenure) mayHaveReplica(m *member) bool {
 	if m.typeConflict != "" {
 		return false
 	}
-	isOnRecord := !r.isServing() && slices.Contains(r.recordedSet.Members, m.ID)
-	return isOnRecord || m.replicas.has(r.shard.number)
+	isOnRecord := !t.isServing() && slices.Contains(t.recordedSet.Members, m.ID)
+	return isOnRecord || m.replicas.has(t.shard.number)
 }
 
 // advance goes through the phases in their order, as far as it can.
-func (r *quorumRules) advance(top *topology) {
-	if r.phase == phaseReading || !top.isStoreUsable || r.shard.isAbandoned.Load() {
+func (t *tenure) advance(top *topology) {
+	if t.phase == phaseReading || !top.isStoreUsable || t.shard.isAbandoned.Load() {
 		return
 	}
-	r.evictFailed(top)
-	if r.shard.tenure != r { // evictFailed has ended the tenure
+	t.evictFailed(top)
+	if t.shard.tenure != t { // evictFailed has ended the tenure
 		return
 	}
-	if r.phase == phaseSurveying || r.phase == phaseWaiting {
-		r.survey(top)
+	if t.phase == phaseSurveying || t.phase == phaseWaiting {
+		t.survey(top)
 	}
-	if r.phase == phaseFetching {
-		r.finishFetching(top)
+	if t.phase == phaseFetching {
+		t.finishFetching(top)
 	}
-	if r.phase == phaseGathering || r.phase == phaseRecording {
-		r.gatherLatecomers()
+	if t.phase == phaseGathering || t.phase == phaseRecording {
+		t.gatherLatecomers()
 	}
-	if r.phase == phaseGathering {
-		r.finishGathering(top)
+	if t.phase == phaseGathering {
+		t.finishGathering(top)
 	}
-	if r.phase == phaseRecording {
-		r.hearRecordedSet(top)
+	if t.phase == phaseRecording {
+		t.hearRecordedSet(top)
 	}
-	if r.phase >= phaseRecording && r.waitReason == "" {
-		r.reviewSet(top)
+	if t.phase >= phaseRecording && t.waitReason == "" {
+		t.reviewSet(top)
 	}
 }
 
 // work returns what a follower must be sent.
-func (r *quorumRules) work(f *follower, top *topology) work {
+func (t *tenure) work(f *follower, top *topology) work {
 	switch {
 	case f.session == 0:
-		return work{open: f.role == roleIdle && r.needsSession(f, top)}
+		return work{open: f.role == roleIdle && t.needsSession(f, top)}
 	case f.role == roleIdle:
-		return work{dismiss: r.set.state == epochRecorded && r.isSpare(f, top)}
+		return work{dismiss: t.set.state == epochRecorded && t.isSpare(f, top)}
 	case f.role == roleSource:
 		return work{bulk: !f.isPulled || f.isRetryDue(top)}
 	}
 	return work{
-		fresh: f.sent < r.shard.Changes || f.tombstoneHorizon != r.tombstoneHorizon || r.owesEpoch(f),
+		fresh: f.sent < t.shard.Changes || f.tombstoneHorizon != t.tombstoneHorizon || t.owesEpoch(f),
 		bulk:  f.filled < f.backlogEnd || f.isRetryDue(top) || f.mustPrune(),
 	}
 }
 
 // needsSession reports whether a follower has a replica to compare, or should get one.
-func (r *quorumRules) needsSession(f *follower, top *topology) bool {
-	hasReplica := r.mayHaveReplica(f.member) && !f.isJustDismissed(top)
-	return hasReplica || r.needsNewReplica(f, top)
+func (t *tenure) needsSession(f *follower, top *topology) bool {
+	hasReplica := t.mayHaveReplica(f.member) && !f.isJustDismissed(top)
+	return hasReplica || t.needsNewReplica(f, top)
 }
 
 // noteSession finds the keys in which the follower differs. The follower stays idle until advance gives it a role, and the
 // changes that are made meanwhile count as fresh.
-func (r *quorumRules) noteSession(f *follower) {
-	sh := r.shard
-	if r.mayTakeWritesOf(f) {
+func (t *tenure) noteSession(f *follower) {
+	sh := t.shard
+	if t.mayTakeWritesOf(f) {
 		sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
 	}
 	if f.state.FirstEpoch == nil { // a new process lacks the IDs, even if its data is equal
@@ -148,13 +146,13 @@ func (r *quorumRules) noteSession(f *follower) {
 
 // mayTakeWritesOf reports whether the takeover may use the replica of a follower, and so needs its request IDs. An outdated
 // replica is overwritten, so its doubts (request_retry.go) would refuse retries without need.
-func (r *quorumRules) mayTakeWritesOf(f *follower) bool {
-	isOutdated := r.isCurrent(r.shard.epoch) && !r.isCurrent(epochOf(f.state.Epoch))
-	return !r.isServing() && !isOutdated
+func (t *tenure) mayTakeWritesOf(f *follower) bool {
+	isOutdated := t.isCurrent(t.shard.epoch) && !t.isCurrent(epochOf(f.state.Epoch))
+	return !t.isServing() && !isOutdated
 }
 
 // assign gives an idle follower a role.
-func (*quorumRules) assign(f *follower, role role) {
+func (*tenure) assign(f *follower, role role) {
 	f.role = role
 	if role != roleSource {
 		f.isPulled = true // the leaseholder wants none of its entries
@@ -162,21 +160,21 @@ func (*quorumRules) assign(f *follower, role role) {
 }
 
 // sendsTo reports whether a follower gets the leaseholder's entries.
-func (*quorumRules) sendsTo(f *follower) bool { return f.role == roleFilling || f.isAwaited() }
+func (*tenure) sendsTo(f *follower) bool { return f.role == roleFilling || f.isAwaited() }
 
 // finishBatch adds the differing keys to the first batch of a session, and the proposed epoch to the batch that makes the
 // follower current.
-func (r *quorumRules) finishBatch(f *follower, b *batch) {
-	b.IsLast = r.yieldsTo(f) // otherwise, only an epoch tells a follower that it has all changes
+func (t *tenure) finishBatch(f *follower, b *batch) {
+	b.IsLast = t.yieldsTo(f) // otherwise, only an epoch tells a follower that it has all changes
 	if !f.hasScope {
 		b.Scope = f.scope
-		b.Overwrites = r.sendsTo(f) && !f.isCurrent
+		b.Overwrites = t.sendsTo(f) && !f.isCurrent
 	}
-	r.addLostValues(f, b)
+	t.addLostValues(f, b)
 	// An in-sync replica can lack a key only for a change that is not confirmed.
 	hasAllKeys := f.isCurrent || len(f.unsentKeys.keys)+len(b.problems) == 0
-	if r.owesEpoch(f) && b.sent >= r.set.changes && hasAllKeys {
-		b.Epoch = r.set.epoch.encode()
+	if t.owesEpoch(f) && b.sent >= t.set.changes && hasAllKeys {
+		b.Epoch = t.set.epoch.encode()
 	}
 	b.Prunes = b.isBulk && b.coversAll && f.mustPrune()
 }
@@ -190,25 +188,25 @@ func (f *follower) mustPrune() bool {
 
 // mayHandOver waits for the running requests, and for the record of a beginning without data. The next leaseholder then finds
 // the in-sync replicas by itself. With a failed Store both may hang, so they are ended as after a loss of the lease.
-func (r *quorumRules) mayHandOver(top *topology) bool {
+func (t *tenure) mayHandOver(top *topology) bool {
 	if !top.isStoreUsable {
 		return true
 	}
-	return r.users == 0 && !r.isRecordingBeginning()
+	return t.users == 0 && !t.isRecordingBeginning()
 }
 
 // isRecordingBeginning reports whether the tenure has given up missing data, and its first epoch is on its way to the quorum. A
 // follower with that epoch is ready, and can attract the shard. Without the record, it would wait for the operator again.
-func (r *quorumRules) isRecordingBeginning() bool {
-	isUnderWay := r.set.state == epochOffered || r.set.state == epochRecording
-	return r.mayLackData && !r.isServing() && isUnderWay
+func (t *tenure) isRecordingBeginning() bool {
+	isUnderWay := t.set.state == epochOffered || t.set.state == epochRecording
+	return t.mayLackData && !t.isServing() && isUnderWay
 }
 
 // mayForget lets tombstones be forgotten that all replicas had when they got the recorded epoch.
-func (r *quorumRules) mayForget(horizon uint64) bool {
+func (t *tenure) mayForget(horizon uint64) bool {
 	isBehind := func(f *follower) bool {
 		return f.role == roleFilling || len(f.unsentKeys.keys)+len(f.unpulledKeys.keys) > 0
 	}
-	return r.set.state == epochRecorded && !slices.ContainsFunc(r.followers, isBehind) &&
-		!r.shard.HasVersionUpTo(horizon, r.set.changes)
+	return t.set.state == epochRecorded && !slices.ContainsFunc(t.followers, isBehind) &&
+		!t.shard.HasVersionUpTo(horizon, t.set.changes)
 }
