@@ -20,7 +20,7 @@ type Annex struct {
 	Store uint64
 	// The shards of which the member has a copy, or a part of one. Shard i is bit i%8 of byte i/8.
 	Copies []byte
-	// Its Contact.Lapses. A new value asks the holders to check its copies.
+	// How often its copies may have fallen behind. A new value asks the holders to check its copies.
 	Lapses uint32
 	// Always true. Release 0.6 sends no typed request to a member without it.
 	HasCalls bool
