@@ -386,6 +386,19 @@ func TestUnresponsiveSeedsAreReportedAndContactedAgain(t *testing.T) {
 	c.within(seedTime, "joined", func() bool { return c.allSee(2, StatusUp) })
 }
 
+// All members restart, and a new process still hears an old one. So they take the cluster for running, and look for a member that
+// has joined. Each answer arrives after the next question has gone to another node.
+func TestNodesJoinOverSlowLinksWhenTheClusterThatTheyHeardIsGone(t *testing.T) {
+	c := newCluster(t, 464)
+	c.latency = gossipInterval / 2 // round trips of one to two intervals
+	seeds := []netip.AddrPort{addressOf(0), addressOf(1), addressOf(2), addressOf(3)}
+	for i := range seeds {
+		n := c.start(c.config(i), seeds...)
+		n.Handle(c.now, Inbound{Source: addressOf(9), Network: "udp", Version: 1, Envelope: &hearsayv1.Envelope{Sender: 99, Generation: 1}})
+	}
+	c.within((maxSyncPeriods+3)*period, "all Up", func() bool { return c.allSee(len(seeds), StatusUp) })
+}
+
 func TestJoiningSeedsFindEachOther(t *testing.T) {
 	c := newCluster(t, 16)
 	seeds := []netip.AddrPort{addressOf(0), addressOf(1), addressOf(2)}

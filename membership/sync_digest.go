@@ -63,8 +63,10 @@ func (a *agreement) handleEqualDigest(from *sender, isAnswer, isMember bool) {
 	switch {
 	case a.stage == stageJoining && !a.hasWholeTable(from):
 		// Both tables may be equally incomplete, so go on to another member.
-		if isAnswer {
+		if isAnswer || a.isInComparison(from, from.in.Source) { // on a slow link, each answer is to an earlier question
 			a.noteTableAnswer(from)
+		}
+		if isAnswer {
 			a.last.answers++
 			a.last.wasEqual = true
 			a.nextAt = min(a.nextAt, a.now.Add(a.pause()))
