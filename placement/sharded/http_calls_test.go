@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -195,5 +196,25 @@ func TestKeyThatFitsNoCallIsRefusedAtOnce(t *testing.T) {
 		if !strings.Contains(body, "too large") || time.Since(began) > 0 {
 			t.Errorf("after %v: %q", time.Since(began), body)
 		}
+	})
+}
+
+// make test-race runs the tests whose names begin like this one.
+func TestConcurrentLargeBodiesStayApart(t *testing.T) {
+	testenv.Slow(t)
+	servers{Routes: func(m *server, mux *http.ServeMux) {
+		mux.Handle("/echo/{key}", m.service.Handler(keyInPath, http.HandlerFunc(echoBody)))
+	}}.run(t, 2, func(t *testing.T, c *servers) {
+		var clients sync.WaitGroup
+		for i := range 6 {
+			clients.Go(func() {
+				key := fmt.Sprint(i)
+				body := key + randomText(2*fragmentBytes)
+				if got := c.expect(http.StatusOK, c.send(http.MethodPost, c.roles(key)[1], "/echo/"+key, body)); got != body {
+					t.Errorf("client %d has got %d other bytes", i, len(got))
+				}
+			})
+		}
+		clients.Wait()
 	})
 }
