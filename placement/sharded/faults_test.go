@@ -26,8 +26,8 @@ type faults struct {
 	wasAlone map[*Service]bool
 }
 
-func startFaults(t *testing.T, seed uint64, copies int, maxGap time.Duration) *faults {
-	c := simulate(t, setup{seed: seed, nodes: 5, copies: copies, link: wideLink})
+func startFaults(t *testing.T, seed uint64, copies int, maxGap time.Duration, configure func(*Config)) *faults {
+	c := simulate(t, setup{seed: seed, nodes: 5, copies: copies, link: wideLink, configure: configure})
 	f := &faults{load: c.load(10, maxGap), wasAlone: map[*Service]bool{}}
 	c.Always("lone holders are noted", func() error {
 		for _, s := range c.services {
@@ -112,9 +112,9 @@ func TestFaultsLoseOnlyCrashedDataWithManySeeds(t *testing.T) {
 	forCopies(t, *seeds, overlappingFaults)
 }
 
-// With one copy, the members crash at any time. With two, one of them crashes once.
+// With one copy, the members crash at any time. With two, one of them crashes once. Only a cache goes on after such a loss.
 func overlappingFaults(t *testing.T, seed uint64, copies int) {
-	f := startFaults(t, seed, copies, 10*time.Second)
+	f := startFaults(t, seed, copies, 10*time.Second, asCache)
 	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, f.split, f.restart}
 	if copies == 1 {
 		all = append(all, f.crash)
@@ -141,7 +141,7 @@ func TestSingleFaultsLoseNothingWithManySeeds(t *testing.T) {
 
 // Each fault begins when the cluster has recovered from the last one. So no read may ever miss a confirmed change.
 func singleFaults(t *testing.T, seed uint64) {
-	f := startFaults(t, seed, 2, time.Second)
+	f := startFaults(t, seed, 2, time.Second, nil)
 	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, f.restart, f.crash}
 	for end := f.Now() + *disturbed; f.Now() < end; {
 		f.run(draw.Below(f.Rand(), time.Second))
