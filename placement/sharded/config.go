@@ -62,7 +62,7 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	switch {
 	case c.Placement.Quorum == nil:
 		return Config{}, errors.New("sharded: the node runs no quorum, which grants the leases and records the in-sync replicas: " +
-			"call quorum.Start first, with Expect 0 if the member must not vote; or use package app")
+			"call quorum.Start first, with Expect 0 if the member must not vote; under package app, set agent.quorum.expect or agent.quorum.client")
 	case locks.Of(c.Placement.Quorum) == nil:
 		return Config{}, errors.New("sharded: Placement.Quorum is nil or empty: pass the result of quorum.Start, after checking its error")
 	}

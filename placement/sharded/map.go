@@ -45,7 +45,7 @@ type Map[T any] struct {
 // hearsay.Node.Drain and Leave hand over its data.
 //
 // The node must run a quorum. Shards defaults to 256, and Timeout to twice that of [Start].
-// Lifetime and Service must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
+// Lifetime must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
 //
 // Members may have different versions of T, as long as no field number has two types. StartMap fails if the Store has
 // values of a conflicting type. While other members run the map with one, all operations fail with hearsay.ErrNotCalled.

@@ -15,7 +15,7 @@ import (
 // declares both, and generated code passes them on as a Declaration.
 
 // Declaration is the name and the value type of a Map. The generator writes one for each message with the option map, here
-// LinkMap, and its flag -strict then refuses changes that would lose the stored values:
+// LinkMap, and then refuses changes that would lose the stored values:
 //
 //	message Link {
 //	  option (hearsay.v1.message).map = "links";

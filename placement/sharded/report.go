@@ -233,11 +233,17 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 	if len(missing) == 0 {
 		return "the quorum has no record of the in-sync replicas. Start all members that still have data, and then " + giveUp
 	}
-	remedy := "bring back the data of " + membersOr(missing, "") + ". "
-	if r.s.disk == nil {
-		remedy += "If the service is only a cache, set Config.Cache. "
+	if r.s.disk != nil {
+		return "bring back the data of " + membersOr(missing, "") + ". To continue without the data, " + giveUp
 	}
-	return remedy + "To continue without the data, " + giveUp
+	top := r.s.topology.Load()
+	hasReturnedEmpty := func(id string) bool { return id == top.self || top.member(id) != nil }
+	absent := slices.DeleteFunc(slices.Clone(missing), hasReturnedEmpty)
+	remedy := "bring back the data of " + membersOr(absent, "")
+	if len(absent) == 0 {
+		remedy = "the members that had the data run without it: " + membersOr(missing, "")
+	}
+	return remedy + ". If the service is only a cache, set Config.Cache. To continue without the data, " + giveUp
 }
 
 // membersOr lists up to five member IDs for a message, or returns otherwise if there are none.

@@ -1,9 +1,12 @@
 package sharded
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+)
 
 // A handler of the application writes to the Store in place. If it panics, or returns because its context has ended, it may have
-// done only a part of its work. This file then puts its key back, before tenure.runOn looks for changes to replicate. A Map needs
+// done only a part of its work. It may also leave more data than can be replicated. This file then puts its key back. A Map needs
 // none of this, because its handlers store a value in one step, at their end.
 
 // undo is what Store.Save gave for a key before a handler could write it.
@@ -25,28 +28,40 @@ func (sh *shard) saveBeforeWrite(op *operation) undo {
 
 // undoUnfinished puts the key back unless the handler has finished its work. The error replaces the handler's response. The caller
 // has access to the Store.
-func (sh *shard) undoUnfinished(op *operation, u undo) (isUndone bool, err error) {
+func (sh *shard) undoUnfinished(op *operation) (isUndone bool, err error) {
 	isCutShort := op.ctx != nil && op.ctx.Err() != nil && !sh.s.isMap
 	if !isCutShort && !op.hasPanicked {
 		return false, nil
 	}
-	if isCutShort {
-		// A write stays in doubt, because its handler may have had effects outside the Store.
-		err = &refusal{
-			text:           "the request ended while its handler was running on " + sh.s.node.ID(),
-			mayHaveChanged: op.isWrite,
-			isFinal:        op.isWrite,
-		}
+	const cutShort = "the request ended while its handler was running on %s"
+	if isCutShort && op.isWrite {
+		err = failedWritef(cutShort, sh.s.node.ID())
+	} else if isCutShort {
+		err = refusef(cutShort, sh.s.node.ID())
 	}
-	if !u.isPossible {
+	if !op.undo.isPossible {
 		return false, err
 	}
-	if loadErr := sh.s.load(op.key, u.saved); loadErr != nil {
-		return false, &refusal{
-			text:           "the handler has not finished, and its writes cannot be undone: " + loadErr.Error(),
-			mayHaveChanged: true,
-			isFinal:        true,
-		}
+	if loadErr := sh.s.load(op.key, op.undo.saved); loadErr != nil {
+		return false, failedWritef("the handler has not finished, and its writes cannot be undone: %v", loadErr)
 	}
 	return true, err
+}
+
+// undoOversized puts the key back if the handler has let it grow beyond MaxBytes, to a size. The error replaces the handler's
+// response. The caller has access to the Store.
+func (sh *shard) undoOversized(op *operation, size int) error {
+	if size <= MaxBytes || !op.undo.isPossible || len(op.undo.saved) > MaxBytes {
+		return nil
+	}
+	if err := sh.s.load(op.key, op.undo.saved); err != nil {
+		return failedWritef("the key has grown too large, and that cannot be undone: %v", err)
+	}
+	return failedWritef("the key would have %d bytes, and the limit is %d: distribute the data over several keys", size, MaxBytes)
+}
+
+// failedWritef returns the refusal of a write whose handler has run. It stays in doubt, because the handler may have had effects
+// outside the Store.
+func failedWritef(format string, args ...any) *refusal {
+	return &refusal{text: fmt.Sprintf(format, args...), mayHaveChanged: true, isFinal: true}
 }

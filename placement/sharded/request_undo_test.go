@@ -64,6 +64,27 @@ func TestReturnAfterTheTimeoutIsNoSuccess(t *testing.T) {
 	})
 }
 
+func TestWriteBeyondTheLimitLeavesTheKeyAsItWas(t *testing.T) {
+	servers{Copies: 2, Routes: func(m *server, mux *http.ServeMux) {
+		handleTexts(m, mux)
+		_ = otherText.Handle(m.service, func(_ context.Context, key string, _ *text) (*text, error) {
+			_, err := appendTo(m.store, key, &text{Value: tooBig})
+			return nil, err
+		})
+	}}.run(t, 2, func(t *testing.T, c *servers) {
+		_, err := appendText.Call(t.Context(), c.all[0].service, "a", textOf("whole"))
+		c.check(err)
+		for _, m := range c.all {
+			_, err := otherText.Call(t.Context(), m.service, "a", nil)
+			wantErrorText(t, err, "distribute the data")
+			if got, err := readText.Call(t.Context(), m.service, "a", nil); err != nil || string(got.Value) != "whole" {
+				t.Fatalf("the read at %s has failed with %v, or has another value", m.ID(), err)
+			}
+			c.expectText("a", "whole")
+		}
+	})
+}
+
 func TestReadThatOutlastsTheTimeoutHasNoResult(t *testing.T) {
 	slowRead := otherText.ReadOnly()
 	servers{Routes: func(m *server, _ *http.ServeMux) {

@@ -18,7 +18,15 @@ import (
 
 // succession returns what has become of the data of the draining member, and why the drain is not finished.
 func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
-	d := s.readDrainState(began)
+	state, err := s.successionOfReplicas(s.readDrainState(began))
+	if f := s.abandonedFinding(); f != nil && err == nil && s.disk == nil { // no successor takes these, and the stop would erase them
+		return nodeapi.Unfinished, errors.New(f.Problem + ": " + f.Remedy)
+	}
+	return state, err
+}
+
+// successionOfReplicas is succession for the replicas that are not abandoned.
+func (s *Service) successionOfReplicas(d drainState) (nodeapi.Succession, error) {
 	if s.placement.IsClosed() {
 		return nodeapi.Failed, hearsay.ErrClosed
 	}

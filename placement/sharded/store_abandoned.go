@@ -19,7 +19,8 @@ import (
 //
 //   - takes it out of replication, so that it is neither served nor merged;
 //   - withdraws from the placement, which cannot exclude it from single shards, and hands its other shards over as in a drain;
-//   - is not ready, but still votes and forwards requests;
+//   - does not become ready, but still votes and forwards requests;
+//   - cannot finish a drain if the replica is in memory;
 //   - lets an operator export or discard the replica (operator.go).
 //
 // The member stores nothing about this. After a restart, the next leaseholder's origin tells it again. A cache, which is always in

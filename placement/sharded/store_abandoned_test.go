@@ -85,6 +85,13 @@ func TestAcceptedLossOverwritesNoReplicaThatReturns(t *testing.T) {
 			if err := hearsay.Ready(keeper); err == nil || !strings.Contains(err.Error(), "hearsay replicas export '' "+keeper.ID()) {
 				t.Errorf("its member's readiness is %v", err)
 			}
+			err := d.drain(keeper, time.Minute)
+			if kind == inMemory && (err == nil || !strings.Contains(err.Error(), "hearsay replicas export")) || kind != inMemory && err != nil {
+				t.Errorf("its member's drain has returned %v", err)
+			}
+			if err := keeper.SetHealth(hearsay.HealthHealthy); err != nil {
+				t.Fatal(err)
+			}
 			if found := d.finding(stale, kindAbandoned); found != "" {
 				t.Errorf("a replica without any write of its own is kept: %s", found)
 			}
