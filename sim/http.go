@@ -269,7 +269,9 @@ func serve(handler http.Handler, request *http.Request) (response *http.Response
 		}
 	}()
 	recorder := httptest.NewRecorder()
-	handler.ServeHTTP(recorder, request)
+	// As from a real server. A sharded service checks the server's handler.
+	ctx := context.WithValue(request.Context(), http.ServerContextKey, &http.Server{Handler: handler})
+	handler.ServeHTTP(recorder, request.WithContext(ctx))
 	response = recorder.Result()
 	response.ContentLength = int64(recorder.Body.Len())
 	if request.Method == http.MethodHead {

@@ -93,7 +93,9 @@ func (c *Cluster) serve(id string, w http.ResponseWriter, request *http.Request)
 				panic(cause)
 			}
 		}()
-		server.ServeHTTP(w, request)
+		// As from a real server. A sharded service checks the server's handler.
+		ctx := context.WithValue(request.Context(), http.ServerContextKey, &http.Server{Handler: server})
+		server.ServeHTTP(w, request.WithContext(ctx))
 		call.hasReturned = call.isProcessRunning()
 	})
 	return call

@@ -40,3 +40,19 @@ func TestShardedServiceGetsTheHandlerOfTheStartFunction(t *testing.T) {
 		}
 	}
 }
+
+func TestStartFunctionMayCallRoutesOnlyAroundItsMiddleware(t *testing.T) {
+	for prefix, want := range map[string]int{"": http.StatusOK, "/api": http.StatusInternalServerError} {
+		c := apptest.Simulate(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, func(a *app.App) (http.Handler, error) {
+			service, err := sharded.Start(a, sharded.Config{Placement: placement.Config{Shards: 1, Copies: 1}}, noData{})
+			if err != nil {
+				return nil, err
+			}
+			handler := service.Handler(func(*http.Request) string { return "a" }, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+			return http.StripPrefix(prefix, service.Routes(handler)), nil // without a prefix, that is the result of Routes
+		})
+		if response := c.Do("n0", httptest.NewRequest(http.MethodPost, "/api/a", nil)); response.Code != want {
+			t.Errorf("with the prefix %q: %d %q, want %d", prefix, response.Code, response.Body, want)
+		}
+	}
+}

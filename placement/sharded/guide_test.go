@@ -106,8 +106,19 @@ func startCartsHTTP(node hearsay.AnyNode) (http.Handler, error) {
 	mux := http.NewServeMux()
 	mux.Handle("POST /carts/{user}", service.Handler(userOf, http.HandlerFunc(add)))
 	mux.Handle("GET /carts/{user}", service.Handler(userOf, http.HandlerFunc(list)))
-	return service.Routes(mux), nil
+	users := func(w http.ResponseWriter, _ *http.Request) {
+		for user := range store.carts.Range {
+			if service.Shards().Holds([]byte(user.(string))) { // the store also has replicas
+				fmt.Fprintln(w, user)
+			}
+		}
+	}
+	mux.Handle("GET /carts", service.All(http.HandlerFunc(users)))
+	return service.Routes(auth(mux)), nil
 }
+
+// auth stands for the program's middleware.
+func auth(next http.Handler) http.Handler { return http.MaxBytesHandler(next, 1<<10) }
 
 func TestCartsSurviveRestartsAndAPartition(t *testing.T) {
 	testenv.Slow(t)
@@ -167,6 +178,7 @@ func TestCartsOverHTTP(t *testing.T) {
 	}
 	for _, node := range shop.Nodes() {
 		request(node, http.MethodGet, "/carts/ada", "n0\nn1\nn2\n")
+		request(node, http.MethodGet, "/carts", "ada\n")
 	}
 }
 

@@ -64,6 +64,10 @@ func (s *Service) serving() []servingSpan {
 	return all
 }
 
+func (s *Service) servesAnyShard() bool {
+	return slices.ContainsFunc(s.serving(), func(span servingSpan) bool { return span.tenure != nil })
+}
+
 // askAll runs the handler of All on all members, and sets the joined response. The members must answer by end.
 func (h *httpCalls) askAll(ctx context.Context, q *keyhttp.Request, end time.Time) error {
 	s := h.s

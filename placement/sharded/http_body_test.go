@@ -183,3 +183,16 @@ func TestMiddlewareMayReplaceTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestBodyThatOutgrowsItsLengthIsNamed(t *testing.T) {
+	servers{Around: func(_ *server, next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Body = io.NopCloser(strings.NewReader("unpacked"))
+			next.ServeHTTP(w, r)
+		})
+	}}.run(t, 1, func(t *testing.T, c *servers) {
+		if text := c.expect(http.StatusInternalServerError, c.send(http.MethodPut, c.all[0], "/keys/a", "x")); !strings.Contains(text, "ContentLength") {
+			t.Errorf("the response is %q", text)
+		}
+	})
+}

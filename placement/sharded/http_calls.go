@@ -46,7 +46,7 @@ func failureOf(r *refusal) *keyhttp.Failure {
 	if r == nil {
 		return nil
 	}
-	return &keyhttp.Failure{Reason: r.text, MayHaveChanged: r.mayHaveChanged}
+	return &keyhttp.Failure{Reason: r.text, MayHaveChanged: r.mayHaveChanged, IsFinal: r.isFinal}
 }
 
 // newRouted returns a keyed request without its key.
@@ -135,8 +135,10 @@ func (h *httpCalls) answer(ctx context.Context, call *shardedv1.HTTPCall) (*shar
 	answer := &shardedv1.HTTPAnswer{}
 	response, err := h.receive(ctx, call, back, answer)
 	switch {
-	case errors.Is(err, keyhttp.ErrNoRoutes) && call.IsForAll: // the caller notices if a shard is missing
+	case errors.Is(err, keyhttp.ErrNoRoutes) && call.IsForAll && !s.servesAnyShard(): // the member has nothing to list
 		return &shardedv1.HTTPAnswer{}, nil
+	case errors.Is(err, keyhttp.ErrRejected):
+		return nil, &refusal{text: err.Error(), mayHaveChanged: true, isFinal: true}
 	case errors.Is(err, keyhttp.ErrMisrouted):
 		return nil, inDoubt(err)
 	case err != nil:

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/httproutes"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -32,7 +33,7 @@ func (routerFunc) RouteToAll(context.Context, *keyhttp.Request) *keyhttp.Failure
 
 // sendEmptyHTTPCall forwards a request to a member, whoever holds its key.
 func sendEmptyHTTPCall(ctx context.Context, from *Service, to *member) (err error) {
-	adapter := keyhttp.New(from.node, keyhttp.Config{Router: routerFunc(func(ctx context.Context, q *keyhttp.Request) {
+	adapter := keyhttp.New(from.node, keyhttp.Config{ProcessRoutes: &httproutes.Routes{}, Router: routerFunc(func(ctx context.Context, q *keyhttp.Request) {
 		_, err = from.httpCalls.send(ctx, to, &shardedv1.HTTPCall{Operation: &shardedv1.Operation{}}, q)
 	})})
 	adapter.Routes(adapter.Handler(keyInPath, nil)).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))

@@ -31,6 +31,7 @@ const (
 	kindAbandoned    = "shard_replica_abandoned"
 	kindMismatch     = "shard_settings_differ"
 	kindNoUpkeep     = "shard_store_upkeep_failed"
+	kindNoRoutes     = "shard_routes_missing"
 )
 
 const (
@@ -188,7 +189,7 @@ func (r *reporter) firstProblem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range r.findings {
-		if !slices.Contains([]string{kindBeganWithout, kindBelowCopies, kindNoUpkeep}, f.Kind) {
+		if !slices.Contains([]string{kindBeganWithout, kindBelowCopies, kindNoUpkeep, kindNoRoutes}, f.Kind) {
 			return " (" + problemText(f) + ")"
 		}
 	}

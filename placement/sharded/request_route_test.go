@@ -56,12 +56,12 @@ func TestChangeThatWasAbandonedInAPauseOverwritesNothing(t *testing.T) {
 		c.run(5 * time.Second)
 		holder, paused := c.member("a", true), c.member("a", false)
 		var hasArrived bool
-		paused.Handle(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		paused.Handle(c.services[paused.ID()].Routes(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			ctx, cancel := paused.WithTimeout(context.WithoutCancel(r.Context()), wakeTime/2)
 			defer cancel()
 			hasArrived = true
 			c.services[paused.ID()].Handler(func(*http.Request) string { return "a" }, http.NotFoundHandler()).ServeHTTP(w, r.WithContext(ctx))
-		}))
+		})))
 		paused.Pause(pause)
 		c.in(c.client, func() { _, _, _ = c.send(http.MethodPut, paused.ID(), "a", "old") })
 		c.must(http.MethodPut, holder, "a", "new")

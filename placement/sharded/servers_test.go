@@ -230,11 +230,12 @@ func (c *servers) addOn(id string, socket *memnet.PacketConn, listener net.Liste
 	if c.Around != nil {
 		handler = c.Around(m, handler)
 	}
-	routes := m.service.Routes(handler)
-	m.web = c.serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		m.served.Add(1)
-		routes.ServeHTTP(w, r)
-	}))
+	m.web = c.serve(listener, m.service.Routes(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Context().Value(http.ServerContextKey) != nil {
+			m.served.Add(1)
+		}
+		handler.ServeHTTP(w, r)
+	})))
 	c.all = append(c.all, m)
 	return m
 }

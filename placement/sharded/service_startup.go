@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyhttp"
 )
 
 // startup tracks the time until a member first has the replicas of all shards that it owns. The node is not ready
@@ -35,6 +36,10 @@ func (s *Service) need() nodeapi.Need {
 	}
 	if s.placement.IsClosed() {
 		return nodeapi.Need{}
+	}
+	if _, isLacking := s.web.LacksRoutes(); isLacking {
+		// Likewise, because no request for its keys can succeed.
+		return nodeapi.Need{Text: s.reportName() + ": " + keyhttp.ErrNoRoutes.Error(), IsEssential: true}
 	}
 	if old := s.topology.Load().oldMembers(); old != nil {
 		// Likewise, because they can pass no data to this member.

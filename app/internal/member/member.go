@@ -104,7 +104,7 @@ func (m *Member) WaitUsable(ctx context.Context) error {
 
 // Routes hands the program's handler to its sharded services, for the requests of other members, and returns the one for the server.
 func (m *Member) Routes(handler http.Handler) http.Handler {
-	return httproutes.Of(nodeapi.Of(m.node).Host).Set(m.holdRequests(handler))
+	return httproutes.Of(nodeapi.Of(m.node).Host).SetWrapped(handler, m.holdRequests(handler))
 }
 
 // holdRequests returns a handler whose requests wait until the cluster state is loaded.

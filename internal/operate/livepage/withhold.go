@@ -30,6 +30,7 @@ var plainProblems = map[string]string{
 	"shard_handler_stuck":       "a handler is stuck, and blocks its shard",
 	"shard_key_failed":          "some keys cannot be read or replicated",
 	"shard_store_failed":        "the store has returned an error",
+	"shard_routes_missing":      "the member cannot take HTTP requests from other members",
 	"shard_store_upkeep_failed": "the store could not be compacted",
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -28,11 +29,16 @@ type Failure struct {
 	Reason string
 	// MayHaveChanged is false if the request certainly had no effect.
 	MayHaveChanged bool
+	// IsFinal is true if another attempt is useless.
+	IsFinal bool
 }
 
 func (f *Failure) response() *response {
 	if f.MayHaveChanged {
 		return errorResponse(http.StatusGatewayTimeout, "the change may or may not have been made: %s", f.Reason)
+	}
+	if f.IsFinal {
+		return errorResponse(http.StatusServiceUnavailable, "nothing was done: %s", f.Reason)
 	}
 	return errorResponse(http.StatusServiceUnavailable, "no member has answered for the key, and nothing was done: try again (%s)", f.Reason)
 }
@@ -65,6 +71,8 @@ type Adapter struct {
 	isSimulated bool
 	config      Config
 	ownRoutes   httproutes.Routes
+	// wrappedAt is the time of the first call of Handler or All, or nil.
+	wrappedAt atomic.Pointer[time.Time]
 	// room has clientBytes.
 	room semaphore.Semaphore
 	// arrivals has an *arrival by its ticket while a forwarded request is on its way through the routes.
@@ -81,17 +89,6 @@ func New(node hearsay.AnyNode, config Config) *Adapter {
 	}
 }
 
-// Routes is sharded.Service.Routes.
-func (a *Adapter) Routes(handler http.Handler) http.Handler { return a.ownRoutes.Set(handler) }
-
-// routes returns the program's handler, or nil.
-func (a *Adapter) routes() http.Handler {
-	if own := a.ownRoutes.Handler(); own != nil {
-		return own
-	}
-	return a.config.ProcessRoutes.Handler()
-}
-
 // Handler is sharded.Service.Handler.
 func (a *Adapter) Handler(keyOf func(*http.Request) string, handler http.Handler) http.Handler {
 	return a.wrap(OneKey, handler, func(ctx context.Context, q *Request) *Failure {
@@ -106,6 +103,7 @@ func (a *Adapter) All(handler http.Handler) http.Handler {
 
 // wrap returns a handler that routes the requests of clients, and runs those that other members have forwarded.
 func (a *Adapter) wrap(scope Scope, handler http.Handler, route func(context.Context, *Request) *Failure) http.Handler {
+	a.wrappedAt.CompareAndSwap(nil, new(a.node.Now()))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := &Request{adapter: a, http: r, handler: handler}
 		if scope == OneKey {
@@ -120,9 +118,8 @@ func (a *Adapter) wrap(scope Scope, handler http.Handler, route func(context.Con
 }
 
 func (a *Adapter) serveClient(q *Request, route func(context.Context, *Request) *Failure) *response {
-	if a.routes() == nil { // a single member could do without them, but should show the mistake
-		return errorResponse(http.StatusInternalServerError, "%s cannot take requests from other members, and nothing was done: "+
-			"let its HTTP server serve the result of Service.Routes", a.node.ID())
+	if err := a.checkRoutes(q.http); err != nil { // a single member could do without them, but should show the mistake
+		return errorResponse(http.StatusInternalServerError, "nothing was done on %s: %v", a.node.ID(), err)
 	}
 	body, free, problem := a.readContent(q.http)
 	if problem != nil {

@@ -168,8 +168,8 @@ const (
 	clientBytes = 64 << 20
 )
 
-func (a *Adapter) tooLarge() *response {
-	return errorResponse(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request", a.config.MaxBody)
+func tooLarge(limit int64) *response {
+	return errorResponse(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request", limit)
 }
 
 // readBody reads a body of up to Config.MaxBody bytes. A large body first waits for room. problem is the error response, if any.
@@ -178,7 +178,7 @@ func (a *Adapter) readBody(r *http.Request) (body []byte, free func(), problem *
 	limit := a.config.MaxBody
 	free = func() {}
 	if r.ContentLength > int64(limit) {
-		return nil, nil, a.tooLarge()
+		return nil, nil, tooLarge(int64(limit))
 	}
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, free, nil
@@ -197,9 +197,15 @@ func (a *Adapter) readBody(r *http.Request) (body []byte, free func(), problem *
 		free = func() { a.room.Release(size) }
 		body, err = readUpTo(r.Body, body, size)
 	}
-	if _, isLimited := errors.AsType[*http.MaxBytesError](err); isLimited || len(body) > size {
-		problem = a.tooLarge()
-	} else if err != nil {
+	switch ofMiddleware, isLimited := errors.AsType[*http.MaxBytesError](err); {
+	case isLimited:
+		problem = tooLarge(ofMiddleware.Limit)
+	case len(body) > limit:
+		problem = tooLarge(int64(limit))
+	case len(body) > size:
+		problem = errorResponse(http.StatusInternalServerError,
+			"middleware on %s has made the body longer, and nothing was done: let it set Request.ContentLength to -1", a.node.ID())
+	case err != nil:
 		problem = errorResponse(http.StatusBadRequest, "cannot read the request body: %v", err)
 	}
 	if problem != nil {

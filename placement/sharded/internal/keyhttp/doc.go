@@ -6,6 +6,7 @@
 // So its middleware runs, and its router finds the wrapped handler, which then runs under the key's lease.
 //
 //	adapter.go    the handlers for the requests of clients
+//	routes.go     the program's whole handler, and the check that its server has no other
 //	body.go       the buffering of a body, which middleware may have consumed
 //	request.go    the run of the program's handler
 //	response.go   its buffered response

@@ -56,7 +56,7 @@ func decodeRequest(m transfer.Message) (*http.Request, requestBody, error) {
 		Method:     string(head.Method),
 		URL:        target,
 		RequestURI: string(head.URI),
-		Proto:      fmt.Sprintf("HTTP/%d.%d", head.ProtoMajor, head.ProtoMinor),
+		Proto:      protocolName(head.ProtoMajor, head.ProtoMinor),
 		ProtoMajor: int(head.ProtoMajor),
 		ProtoMinor: int(head.ProtoMinor),
 		Host:       string(head.Host),
@@ -68,6 +68,17 @@ func decodeRequest(m transfer.Message) (*http.Request, requestBody, error) {
 	}
 	setBody(r, m.Body)
 	return r, requestBody{m.Body, head.IsParsedForm}, err
+}
+
+// protocolName returns Request.Proto, without an allocation for the usual versions.
+func protocolName(major, minor uint32) string {
+	switch [2]uint32{major, minor} {
+	case [2]uint32{1, 1}:
+		return "HTTP/1.1"
+	case [2]uint32{2, 0}:
+		return "HTTP/2.0"
+	}
+	return fmt.Sprintf("HTTP/%d.%d", major, minor)
 }
 
 func (r *response) encode() transfer.Message {

@@ -20,12 +20,13 @@ import (
 // that it forwards to a member's HTTP server, which are therefore refused.
 const ticketHeader = "Hearsay-Sharded"
 
-// Errors of Receive.
+// Errors of Receive, beside ErrNoRoutes.
 var (
-	// ErrNoRoutes means that the program has not handed over its handler yet. Nothing has run.
-	ErrNoRoutes = errors.New("its HTTP server does not serve the result of Service.Routes yet")
 	// ErrMisrouted means that the routes have returned without a response of the wrapped handler. They may have done anything.
 	ErrMisrouted = errors.New("all members need this route, and no middleware may intercept it")
+	// ErrRejected is like ErrMisrouted, but the status says that another attempt would fare no better.
+	ErrRejected = errors.New("middleware runs again on that member, and must accept the request as its first run has left it: " +
+		"do not remove or change a header that it checks, such as Authorization")
 )
 
 // Execute gives a forwarded request its response, or returns why it has none. ctx has the values that middleware has added.
@@ -51,7 +52,7 @@ type outcome struct {
 // Receive serves the result of Request.Encode on another member, and returns the encoded response. It calls execute at most
 // once, from inside the routes, and passes its error on.
 func (a *Adapter) Receive(ctx context.Context, scope Scope, request transfer.Message, execute Execute) (transfer.Message, error) {
-	routes := a.routes()
+	routes, _ := a.routes()
 	if routes == nil {
 		return transfer.Message{}, fmt.Errorf("%s: %w", a.node.ID(), ErrNoRoutes)
 	}
@@ -74,11 +75,25 @@ func (a *Adapter) Receive(ctx context.Context, scope Scope, request transfer.Mes
 	switch {
 	case result == nil:
 		return transfer.Message{}, fmt.Errorf("something other than the service of %s has answered, with %d: %w",
-			a.node.ID(), max(outer.status, http.StatusOK), ErrMisrouted)
+			a.node.ID(), max(outer.status, http.StatusOK), causeOf(outer.status))
 	case result.err != nil:
 		return transfer.Message{}, result.err
 	}
 	return outer.around(result.response).encode(), nil
+}
+
+// causeOf returns the error for a status that is not from the wrapped handler.
+func causeOf(status int) error {
+	switch status {
+	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusMisdirectedRequest: // a rollout may bring the route
+		return ErrMisrouted
+	case http.StatusRequestTimeout, http.StatusTooManyRequests: // a load may pass
+		return ErrMisrouted
+	}
+	if status >= http.StatusMultipleChoices && status < http.StatusInternalServerError {
+		return ErrRejected
+	}
+	return ErrMisrouted
 }
 
 // serveMember runs a request with a ticket, and returns the response that the middleware of this member sees.
@@ -90,7 +105,7 @@ func (a *Adapter) serveMember(scope Scope, q *Request) *response {
 	}
 	forwarded.restore(q)
 	if len(q.body) > a.config.MaxBody {
-		q.response = a.tooLarge().complete(q.http.Method)
+		q.response = tooLarge(int64(a.config.MaxBody)).complete(q.http.Method)
 	} else if err := forwarded.execute(q.http.Context(), q); err != nil {
 		forwarded.outcome.Store(&outcome{err: err})
 		return errorResponse(http.StatusMisdirectedRequest, "%v", err)
