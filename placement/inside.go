@@ -47,6 +47,13 @@ func (a shardedAPI) InContact() bool {
 	return a.s.lease.isValid()
 }
 
+// IsBarred implements inside.Shards.
+func (a shardedAPI) IsBarred() bool {
+	a.s.mu.Lock()
+	defer a.s.mu.Unlock()
+	return a.s.lease.guard.isBarred()
+}
+
 // Locks implements inside.Shards.
 func (a shardedAPI) Locks() locks.Set {
 	return a.s.lease.locks

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -216,6 +217,32 @@ func TestNobodyIsTooOldAfterAStopOfAll(t *testing.T) {
 	}
 	d.settle()
 	d.expectAll("old")
+}
+
+// Release 0.6 refuses a bound Store without a quorum, so the rollout could not be undone.
+func TestNoStoreIsBoundBesideTheGossipLease(t *testing.T) {
+	d := deployOn(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, map[string]*simDisk{})
+	old, err := hearsay.Attach(d.client, hearsayv1.NewPlacementStateReplica())
+	if err == nil {
+		err = old.SetPlacementsEntry("", &hearsayv1.PlacementSettings{Rule: 1, Shards: uint32(d.shards), Copies: 3})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectBound := func(want bool, when string) {
+		d.run(20 * time.Second)
+		for _, n := range d.hosts {
+			s := d.services[n.ID()]
+			if isBound := s.binding.note().Lineage != 0; isBound != want || s.group.Remaining() == 0 {
+				t.Errorf("%s, the Store of %v is bound: %v, and its lease lasts for %v", when, n, isBound, s.group.Remaining())
+			}
+		}
+	}
+	expectBound(false, "beside a live member")
+	d.client.Crash()
+	expectBound(false, "beside a dead member")
+	d.client.Start()
+	expectBound(true, "after its upgrade")
 }
 
 func TestPlacementWithoutTheServiceIsNotTooOld(t *testing.T) {

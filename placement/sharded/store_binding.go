@@ -154,7 +154,8 @@ func (b *binding) follow(top *topology) {
 	defer b.mu.Unlock()
 	switch {
 	case b.lineage == lineage: // an operator has just adopted the Store
-	case b.lineage == 0 && !used.isEmpty() && top.mayHaveOldMembers(): // the Store must still open if the rollout is undone
+	case b.lineage == 0 && top.isBarred: // if the rollout is undone, release 0.6 without a quorum would refuse a bound Store
+	case b.lineage == 0 && !used.isEmpty() && top.mayHaveOldMembers(): // likewise, for the data that they still use
 	case b.lineage == 0 || used.isEmpty():
 		b.lineage = lineage
 		if !used.isEmpty() {

@@ -43,6 +43,8 @@ type Shards interface {
 	Withdraw(isWithdrawn bool)
 	// InContact reports whether this member has the lease with which it can hold shards.
 	InContact() bool
+	// IsBarred reports whether this member holds no shards because one of release 0.6, live or dead, may use the gossip lease.
+	IsBarred() bool
 	// HasEntered reports whether the table of owners has been computed since this member joined and got its session, if
 	// it needs one.
 	HasEntered() bool
