@@ -84,7 +84,7 @@ type serviceCluster struct {
 
 func newServiceCluster(c *cluster) *serviceCluster {
 	s := &serviceCluster{leaveTimeout: testenv.Hung, cacheCluster: &cacheCluster{
-		cluster: c, program: "service", hasAppends: true, readyPath: "/readyz", startedPath: "/healthz",
+		cluster: c, program: "service", hasAppends: true, startedPath: "/healthz",
 		usableLog: "member ready", // unlike /readyz, it waits for the quorum
 	}}
 	s.flagsOf = func(m *cacheMember) []string {

@@ -4,7 +4,6 @@ package compat
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,11 +30,17 @@ const (
 	maxDoubts, hastyDoubts = 4, 2
 )
 
-// testCacheUpgrade replaces the members of a cache with one copy of each key one after the other by today's version,
-// and then goes back. Clients write and read all the
-// time. No request may fail, and each read must give the last confirmed value.
+// The routes for keys. Members pass a request for the first to each other as a typed call. Only testdata/notes has the second, a
+// handler of the sharded service.
+const (
+	typedRoute     = "/keys/"
+	forwardedRoute = "/forwarded/"
+)
+
+// testCacheUpgrade replaces the members of a cache with one copy of each key one after the other by today's version, and then goes
+// back. Clients write and read all the time, through typed methods. No request may fail, and each read must give the last confirmed value.
 func testCacheUpgrade(c *cluster, released, today version) {
-	cache := &cacheCluster{cluster: c, program: "notes", flags: []string{"-copies", "1"}}
+	cache := newNotes(c, "-copies", "1", "-cache")
 	cache.fill(released)
 	for _, v := range []version{today, released} {
 		for _, id := range cacheIDs {
@@ -43,26 +48,36 @@ func testCacheUpgrade(c *cluster, released, today version) {
 			cache.eachKey(cache.verify)
 		}
 	}
+	if doubts := cache.doubts.Load(); doubts > 0 {
+		c.t.Errorf("%d appends had the status 504", doubts)
+	}
 	c.t.Logf("%d confirmed writes of each client", cache.writers[0].writes)
 }
 
-// testUpgradeWithCopies is testCacheUpgrade with two copies of each key, and with clients that also append. In each
+// upgradeWithCrashes returns a test like testCacheUpgrade, for flags that give each key replicas while a member of today runs. In each
 // mix of the versions, a member is killed under load.
-func testUpgradeWithCopies(c *cluster, released, today version) {
-	// The others must notice a crash. With two copies, a death by a stall of the machine loses nothing either.
-	cache := &cacheCluster{cluster: c, program: "notes", hasAppends: true, settings: []string{"pause_tolerance=10s"}}
-	cache.fill(released)
-	for _, v := range []version{today, released} {
-		for i, id := range cacheIDs {
-			cache.start(id, v, cache.stopOldest())
-			cache.eachKey(cache.verify)
-			if i < len(cacheIDs)-1 {
-				cache.start(id, v, cache.killNewest())
+func upgradeWithCrashes(flags ...string) clusterTest {
+	return func(c *cluster, released, today version) {
+		cache := newNotes(c, flags...)
+		cache.settings = []string{"pause_tolerance=10s"} // the others must notice a crash
+		cache.fill(released)
+		for _, v := range []version{today, released} {
+			for i, id := range cacheIDs {
+				cache.start(id, v, cache.stopOldest())
 				cache.eachKey(cache.verify)
+				if i < len(cacheIDs)-1 {
+					cache.start(id, v, cache.killNewest())
+					cache.eachKey(cache.verify)
+				}
 			}
 		}
+		c.t.Logf("%d writes of each client, and %d appends of all with the status 504", cache.writers[0].writes, cache.doubts.Load())
 	}
-	c.t.Logf("%d writes of each client, and %d appends of all with the status 504", cache.writers[0].writes, cache.doubts.Load())
+}
+
+// newNotes returns a cluster of testdata/notes that has no members yet.
+func newNotes(c *cluster, flags ...string) *cacheCluster {
+	return &cacheCluster{cluster: c, program: "notes", flags: flags, hasAppends: true}
 }
 
 var cacheIDs = nodeIDs[:3]
@@ -74,8 +89,8 @@ type cacheCluster struct {
 	flags      []string
 	settings   []string
 	hasAppends bool
-	// readyPath replaces the route /ready.
-	readyPath string
+	// moreLoad, unless nil, is a further request that each writer sends under load.
+	moreLoad func(*writer)
 	// startedPath replaces the route /started.
 	startedPath string
 	// usableLog is a text that each member logs when it can serve after a start of all, or empty.
@@ -86,6 +101,8 @@ type cacheCluster struct {
 	wrapper []string
 	// tcpAddresses has an address for each one of HTTP, with which TCP cannot share a port.
 	tcpAddresses map[string]string
+	// isCrashing is true while a member is killed under load. A write can then lose its response.
+	isCrashing bool
 	// doubts counts the appends that may or may not have taken effect.
 	doubts atomic.Int64
 	// ready has the members to which a load balancer would send requests, the oldest first.
@@ -96,28 +113,34 @@ type cacheCluster struct {
 // writer has the state of a client that writes.
 type writer struct {
 	number int
+	// route is the path below which the client has its keys.
+	route  string
 	random *rand.Rand
 	writes int
 	// values has the last confirmed value of each key. An empty one is deleted.
 	values [keysPerWriter]string
 }
 
-func (w *writer) path(key int) string { return fmt.Sprintf("/keys/%d-%d", w.number, key) }
+func (w *writer) path(key int) string { return fmt.Sprintf("%s%d-%d", w.route, w.number, key) }
 
 func (c *cacheCluster) addWriters() {
 	seed := testenv.Seed(1)
 	c.t.Logf("seed %d", seed)
 	for i := range cacheWriters {
-		c.writers = append(c.writers, &writer{number: i, random: rand.New(rand.NewPCG(seed, uint64(i)))})
+		c.writers = append(c.writers, &writer{number: i, route: typedRoute, random: rand.New(rand.NewPCG(seed, uint64(i)))})
+	}
+}
+
+func (c *cacheCluster) useRoute(route string) {
+	for _, w := range c.writers {
+		w.route = route
 	}
 }
 
 // fill starts the members, and writes each key.
 func (c *cacheCluster) fill(v version) {
 	c.addWriters()
-	for _, id := range cacheIDs {
-		c.start(id, v, c.freeAddress())
-	}
+	c.restartAll(v)
 	c.eachKey(c.write)
 }
 
@@ -141,7 +164,14 @@ func (c *cacheCluster) gossipAddress(address string) string {
 }
 
 // isReady asks a member as a load balancer does.
-func (c *cacheCluster) isReady(m *cacheMember) bool { return m.confirms(cmp.Or(c.readyPath, "/ready")) }
+func (c *cacheCluster) isReady(m *cacheMember) bool { return m.confirms("/readyz") }
+
+// awaitAll waits under load until each member confirms a route.
+func (c *cacheCluster) awaitAll(path string) {
+	for _, m := range c.ready {
+		c.underLoad(path+" of "+m.name, func() bool { return m.confirms(path) })
+	}
+}
 
 // launch starts the process of a member.
 func (c *cacheCluster) launch(id string, v version, address string) *cacheMember {
@@ -188,10 +218,12 @@ func (c *cacheCluster) stop(index int) string {
 }
 
 // killNewest kills a member while all keys are written, and returns its address when the others serve them all. It is the newest
-// one.
+// one. Before that, all replicas must be in place.
 func (c *cacheCluster) killNewest() string {
+	c.awaitAll("/settled")
 	m := c.ready[len(c.ready)-1]
 	c.ready = c.ready[:len(c.ready)-1]
+	c.isCrashing = true
 	c.eachKey(func(w *writer, key int) {
 		if w.number == 0 && key == keysPerWriter/2 {
 			_ = m.Signal(os.Kill) // the wait below notices a failure
@@ -200,6 +232,7 @@ func (c *cacheCluster) killNewest() string {
 		c.write(w, key)
 	})
 	testenv.Receive(c.t, "the end of "+m.name, m.running.Done())
+	c.isCrashing = false
 	c.eachKey(c.verify)
 	return m.address
 }
@@ -212,6 +245,9 @@ func (c *cacheCluster) underLoad(what string, holds func() bool) {
 				key := w.random.IntN(keysPerWriter)
 				c.verify(w, key) // the write would hide a loss
 				c.write(w, key)
+				if c.moreLoad != nil {
+					c.moreLoad(w)
+				}
 			})
 		}
 		return holds()
@@ -244,7 +280,7 @@ func (c *cacheCluster) verify(w *writer, key int) {
 	c.anyMember(w).read(w.number, w.path(key), w.values[key])
 }
 
-// appendTo appends to a key. A POST is not repeated, so it can get the status 504 if its holder ends. It then takes effect at most
+// appendTo appends to a key. A POST can get the status 504 if its holder ends. It then takes effect at most
 // once, and before the next append.
 func (c *cacheCluster) appendTo(w *writer, key int) {
 	for possible := []string{w.values[key]}; ; c.doubts.Add(1) {
@@ -285,7 +321,11 @@ func (c *cacheCluster) write(w *writer, key int) {
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	reader.Go(func() { read.read(cacheWriters+w.number, w.path(key), before, after) })
-	if answer := written.request(w.number, method, w.path(key), after); answer != "204 " {
+	answer := written.request(w.number, method, w.path(key), after)
+	if c.isCrashing && strings.HasPrefix(answer, "504 ") { // a typed method does not know that it may run twice
+		answer = written.request(w.number, method, w.path(key), after)
+	}
+	if answer != "204 " {
 		c.t.Errorf("%s %s at %v: %s", method, w.path(key), written, answer)
 	}
 	w.values[key] = after
@@ -323,11 +363,19 @@ func (m *cacheMember) probe(path string) string {
 // read returns the value of a key, which must be one of some.
 func (m *cacheMember) read(client int, path string, values ...string) string {
 	answer := m.request(client, http.MethodGet, path, "")
-	if !slices.ContainsFunc(values, func(v string) bool { return v != "" && answer == "200 "+v || v == "" && answer == "404 " }) {
+	if !isAnswerWithOneOf(answer, values) {
 		m.t.Errorf("GET %s at %v: %s, want one of %q", path, m, answer, values)
 	}
 	_, value, _ := strings.Cut(answer, " ")
 	return value
+}
+
+// isAnswerWithOneOf reports whether an answer to a GET has one of some values. An empty one stands for a missing key.
+func isAnswerWithOneOf(answer string, values []string) bool {
+	if value, isFound := strings.CutPrefix(answer, "200 "); isFound {
+		return value != "" && slices.Contains(values, value)
+	}
+	return answer == "404 " && slices.Contains(values, "")
 }
 
 // request sends a request of a client, and returns the answer or the error.

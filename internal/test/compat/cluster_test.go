@@ -50,7 +50,7 @@ func (s scenario) slots() int {
 		return 0
 	case kind == "app":
 		return 4
-	case kind == "map" || kind == "disks":
+	case kind == "map" || kind == "notes":
 		return 2
 	}
 	return 1
@@ -85,10 +85,22 @@ func scenarios(t *testing.T) (list []scenario) {
 		scenario{"map-of-today", udp, testMapOfToday},
 		scenario{"map-at-once", udp, testMapAtOnce},
 		scenario{"map-beside", udp, testMapBesideRelease},
-		scenario{"disks-in-steps", udp, switchOfDisks((*cacheCluster).restartInTurn, "both", "quorum")},
-		scenario{"disks-at-once", udp, switchOfDisks((*cacheCluster).restartAll)},
-		scenario{"cache", udp, testCacheUpgrade},
-		scenario{"copies", udp, testUpgradeWithCopies},
+		scenario{"notes-switch-in-steps", udp, switchInSteps("-disk")},
+		scenario{"notes-switch-in-memory", udp, switchInSteps()},
+		scenario{"notes-switch-after-stop", udp, switchAtOnce((*cacheCluster).stopAll)},
+		scenario{"notes-switch-after-crash", udp, switchAtOnce((*cacheCluster).killAll)},
+		scenario{"notes-early-none", udp, testUpgradeWithoutQuorum},
+		scenario{"notes-early-gossip", udp, earlyUpgrade("gossip")},
+		scenario{"notes-early-both", udp, earlyUpgrade("both")},
+		scenario{"notes-early-paused", udp, testEarlyUpgradeBesidePausedMember},
+		scenario{"notes-cache", udp, testCacheUpgrade},
+		scenario{"notes-copies", udp, upgradeWithCrashes("-copies", "2")},
+		scenario{"notes-copies-unset", udp, upgradeWithCrashes()},
+		scenario{"notes-copies-unset-on-disk", udp, upgradeWithCrashes("-disk")},
+		scenario{"notes-http", []string{"udp", "tcp"}, testForwardingUpgrade},
+		scenario{"notes-gateway", udp, testGatewayUpgrade},
+		scenario{"agents-owners", udp, testOwnersUpgrade},
+		scenario{"agents-switch", udp, testSwitchOfAgents},
 		scenario{"agents", networks, testAgentUpgrade},
 		scenario{"services", udp, testChangedServices},
 		scenario{"kv", networks, testStateUpgrade},

@@ -242,7 +242,7 @@ func (d *deployment) awaitReady(ids ...string) {
 func (d *deployment) requireHalt(id, reason string) {
 	m := d.members[id]
 	probe := func() string {
-		answer := m.probe(d.readyPath)
+		answer := m.probe("/readyz")
 		if strings.HasPrefix(answer, "200 ") || m.HasEnded() {
 			d.t.Fatalf("%v is ready, or has ended: %q", m, answer)
 		}

@@ -12,7 +12,7 @@
 //
 //	a name      has a line in testdata/changed.names of its package
 //	a script    asks the function "changed" of testdata/scripts/lib.sh for its result
-//	a program   gets a patch in testdata/COMMIT
+//	a program   gets a patch in testdata/COMMIT; they apply in the order of their names
 //
 // # Records
 //
@@ -40,8 +40,9 @@
 //	testdata/COMMIT/user                 the rest: the program of a user, with its schema and generated code
 //
 // TestMixedClusters builds the previous release from the history of git, and runs its processes beside those of today. Their
-// programs are in testdata, such as the service of package app in testdata/service. TestDeploymentsWithFaults uses that service and
-// the same harness, with today's code alone. TestOperatorScripts runs the shell scripts in testdata/scripts with both.
+// programs are in testdata, such as the service of package app in testdata/service. The lines that an upgrade step changes are in
+// a file with the build tag "previous", and in one without it. TestDeploymentsWithFaults uses that service and the same harness, with
+// today's code alone. TestOperatorScripts runs the shell scripts in testdata/scripts with both.
 // The script .ci/released-programs runs the programs of the release's manual.
 //
 // # Adding a release
@@ -54,5 +55,6 @@
 //  2. Run ".ci/compat record". It records HEAD in all modules. If the release precedes step 1,
 //     do both on a branch that begins at the release, and give its commit as an argument.
 //  3. Name the commit in release_test.go and in .ci/common. From the folder of the release before it, delete what only the previous
-//     release has, and the patches. Remove the uses of "changed" from the scripts.
+//     release has, and the patches. Remove the uses of "changed" from the scripts, the files with the build tag "previous", and the
+//     scenarios of upgrade steps.
 package compat

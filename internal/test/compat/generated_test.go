@@ -28,14 +28,14 @@ func TestReleasedGeneratedCodeSaysToGenerateAgain(t *testing.T) {
 // with the code of the present generator, or cannot exchange state with a released member.
 func TestReleasedProgramWithNewCode(t *testing.T) {
 	testenv.Long(t)
-	run(t, "go", "test", "-vet=off", "-overlay", previous.generateAgain(t), previous.userTests())
+	run(t, "go", "test", "-vet=off", "-overlay", previous.upgradeUser(t), previous.userTests())
 }
 
 // TestReleasedProgramWithFlagsDoesNotCompile builds a program that sets and clears fields by their flags, with the code of the
 // present generator. It must not get another meaning.
 func TestReleasedProgramWithFlagsDoesNotCompile(t *testing.T) {
 	testenv.Long(t)
-	expectCompileErrors(t, []string{"-gcflags=-e", "-overlay", previous.generateAgain(t), "./testdata/clearing"},
+	expectCompileErrors(t, []string{"-gcflags=-e", "-overlay", previous.upgradeUser(t), "./testdata/clearing"},
 		"cannot use 7", "unknown field HasMaybeNumber", "unknown field Done", "job.ResultKind undefined", "m.HasLimit undefined")
 }
 
@@ -49,11 +49,31 @@ func expectCompileErrors(t *testing.T, args []string, wanted ...string) {
 	}
 }
 
-// generateAgain returns an overlay that replaces the generated code of a release by that of the present generator.
-func (r release) generateAgain(t *testing.T) string {
+// upgradeUser returns an overlay with the user's program of a release after the upgrade steps. It has the code of the present
+// generator, and the patches.
+func (r release) upgradeUser(t *testing.T) string {
 	out := t.TempDir()
 	r.generate(t, out, "-tests=false")
-	return overlay(t, r.userPackage(), filepath.Join(out, "app", "v1"))
+	return overlay(t, map[string]string{r.userPackage(): filepath.Join(out, "app", "v1"), r.path(userFolder): r.patchUser(t)})
+}
+
+// patchUser returns a folder with a patched copy of the user's program.
+func (r release) patchUser(t *testing.T) string {
+	root, folder := t.TempDir(), "internal/test/compat/"+r.path(userFolder)
+	must(t, os.CopyFS(filepath.Join(root, folder), os.DirFS(r.path(userFolder))))
+	for _, patch := range r.patches(t) {
+		run(t, "git", "-C", root, "apply", "--include", folder+"/*", patch)
+	}
+	return filepath.Join(root, folder)
+}
+
+// patches returns the absolute paths of a release's patches, in the order in which they apply.
+func (r release) patches(t *testing.T) []string {
+	pattern, err := filepath.Abs(r.path("*.patch"))
+	must(t, err)
+	patches, err := filepath.Glob(pattern)
+	must(t, err)
+	return patches
 }
 
 // generate runs the present generator on the schema of the release.
@@ -62,19 +82,19 @@ func (r release) generate(t *testing.T, out string, flags ...string) {
 	run(t, "go", append([]string{"run", "../../../cmd/hearsay-gen", "-schema", r.path(userFolder, "schema"), "-out", out}, flags...)...)
 }
 
-// overlay returns a file that makes go read the code in a folder instead of a package.
-func overlay(t *testing.T, replaced, folder string) string {
+// overlay returns a file that makes go read the code in a folder instead of a package, for each package that is a key of folders.
+func overlay(t *testing.T, folders map[string]string) string {
 	t.Helper()
-	target, err := filepath.Abs(replaced)
-	if err != nil {
-		t.Fatal(err)
-	}
 	replace := make(map[string]string)
-	for _, file := range goFiles(t, target) {
-		replace[file] = "" // go ignores it
-	}
-	for _, file := range goFiles(t, folder) {
-		replace[filepath.Join(target, filepath.Base(file))] = file
+	for replaced, folder := range folders {
+		target, err := filepath.Abs(replaced)
+		must(t, err)
+		for _, file := range goFiles(t, target) {
+			replace[file] = "" // go ignores it
+		}
+		for _, file := range goFiles(t, folder) {
+			replace[filepath.Join(target, filepath.Base(file))] = file
+		}
 	}
 	name := filepath.Join(t.TempDir(), "overlay.json")
 	writeJSON(t, name, map[string]any{"Replace": replace})

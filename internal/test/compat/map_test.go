@@ -28,7 +28,7 @@ func testMapAtOnce(c *cluster, released, today version) {
 
 // testMapBesideRelease creates and lists keys through one member of today, while two of a release hold the other shards.
 func testMapBesideRelease(c *cluster, released, today version) {
-	cache := &cacheCluster{cluster: c, program: "map", readyPath: "/readyz"}
+	cache := &cacheCluster{cluster: c, program: "map"}
 	cache.settings = []string{"data_dir=" + filepath.Join(c.folder, "{node_id}")}
 	cache.restartAll(released)
 	cache.start(cacheIDs[0], today, cache.stopOldest())
@@ -50,7 +50,7 @@ func testMapBesideRelease(c *cluster, released, today version) {
 
 // changeMap runs testdata/map in one version, then in another, and in the first again. At the end, all members stop together.
 func changeMap(c *cluster, restart func(*cacheCluster, version), first, second version) {
-	cache := &cacheCluster{cluster: c, program: "map", hasAppends: true, readyPath: "/readyz"}
+	cache := &cacheCluster{cluster: c, program: "map", hasAppends: true}
 	cache.settings = []string{"data_dir=" + filepath.Join(c.folder, "{node_id}")}
 	cache.addWriters()
 	cache.restartAll(first)

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -49,10 +48,8 @@ func TestDifferencePassesOnlyWithItsUpgradeStep(t *testing.T) {
 
 // .ci/released-programs applies these patches to the programs of the previous release. The first line of each has words of its step.
 func TestPatchesAreUpgradeSteps(t *testing.T) {
-	patches, err := filepath.Glob(previous.path("*.patch"))
-	must(t, err)
 	steps := UpgradeSteps(t)
-	for _, patch := range patches {
+	for _, patch := range previous.patches(t) {
 		if words, _, _ := strings.Cut(string(readFile(t, patch)), "\n"); words == "" || !strings.Contains(steps, words) {
 			t.Errorf("%s: no upgrade step in the changelog says %q", patch, words)
 		}

@@ -26,18 +26,18 @@ const (
 	commandPackage = "./cmd/hearsay"
 	echoPackage    = "./internal/test/compat/testdata/echo"
 	notesPackage   = "./internal/test/compat/testdata/notes"
-	disksPackage   = "./internal/test/compat/testdata/disks"
 	mapPackage     = "./internal/test/compat/testdata/map"
 	servicePackage = "./internal/test/compat/testdata/service"
 )
 
-// build builds the programs that the scenarios need, from the module in the folder source.
-func build(t *testing.T, name, source string) version {
+// build builds the programs that the scenarios need, from the module in the folder source. A program that an upgrade step changes has
+// files for the build tag "previous".
+func build(t *testing.T, name, source string, tags ...string) version {
 	t.Helper()
 	v := version{name, t.TempDir()}
 	must(t, process.Build(source, v.folder, commandPackage, mapPackage, servicePackage))
 	if isFull() {
-		must(t, process.Build(source, v.folder, echoPackage, notesPackage, disksPackage))
+		must(t, process.Build(source, v.folder, "-tags="+strings.Join(tags, ","), echoPackage, notesPackage))
 		v.buildBridge(t, source)
 	}
 	return v
@@ -47,13 +47,13 @@ func build(t *testing.T, name, source string) version {
 func buildPrevious(t *testing.T) version {
 	t.Helper()
 	source := previous.checkOut(t)
-	for _, program := range []string{echoPackage, notesPackage, disksPackage, mapPackage, servicePackage} {
+	for _, program := range []string{echoPackage, notesPackage, mapPackage, servicePackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
 	must(t, os.RemoveAll(filepath.Join(source, servicePackage, "gen")))
 	run(t, "go", "-C", source, "run", "./cmd/hearsay-gen", "-schema", servicePackage+"/schema", "-out", servicePackage+"/gen", "-tests=false")
-	return build(t, string(previous), source)
+	return build(t, string(previous), source, "previous")
 }
 
 // checkOut returns a folder with the source of a release, from the history of git.

@@ -1,17 +1,15 @@
-// Command notes is a sharded cache in memory, with POST, which appends to a value. The tests build it with today's code, and with
-// that of the previous release.
+// Command notes is a sharded service with texts in memory or in files. POST appends to a text. The tests build it with today's code,
+// and with that of the previous release.
 package main
 
 import (
 	"context"
 	"flag"
-	"io"
 	"log"
 	"log/slog"
 	"net"
 	"net/http"
 	"os/signal"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,56 +18,29 @@ import (
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
+	"github.com/hearsay-gossip/hearsay/status"
 )
 
-// hung is a time that no request needs.
-const hung = 100 * time.Second
+const (
+	// hung is a time that no request needs.
+	hung   = 100 * time.Second
+	shards = 16
+)
 
-type notes struct{ texts sync.Map }
-
-func (n *notes) Save(key string) ([]byte, error) {
-	if text, ok := n.texts.Load(key); ok {
-		return []byte(text.(string)), nil
-	}
-	return nil, nil
-}
-
-func (n *notes) Load(key string, saved []byte) error {
-	if saved == nil {
-		n.texts.Delete(key)
-	} else {
-		n.texts.Store(key, string(saved))
-	}
-	return nil
-}
-
-func (n *notes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	text, _ := n.Save(keyOf(r))
-	body, _ := io.ReadAll(r.Body) // it is in memory
-	switch r.Method {
-	case http.MethodGet:
-		if text == nil {
-			w.WriteHeader(http.StatusNotFound)
-		}
-		_, _ = w.Write(text)
-		return
-	case http.MethodPut:
-		text = body
-	case http.MethodPost:
-		text = append(text, body...)
-	case http.MethodDelete:
-		text = nil
-	}
-	_ = n.Load(keyOf(r), text)
-	w.WriteHeader(http.StatusNoContent)
-}
-
-func keyOf(r *http.Request) string { return r.PathValue("key") }
+var (
+	file       = flag.String("config", "", "configuration file")
+	copies     = flag.Int("copies", 0, "copies of each key")
+	isCache    = flag.Bool("cache", false, "go on without missing data")
+	isOnDisk   = flag.Bool("disk", false, "keep the texts in files")
+	expect     = flag.Int("expect", 3, "candidates of the quorum, or 0 if this member is none")
+	hasGateway = flag.Bool("gateway", false, "the cluster has a node that only forwards requests")
+	isObserver = flag.Bool("observer", false, "be that node, as an observer")
+	stage      = flag.String("stage", "quorum", "how far the switch to the quorum has come: none, gossip, both or quorum")
+)
 
 func main() {
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	file := flag.String("config", "", "configuration file")
-	copies := flag.Int("copies", 2, "copies of each key")
 	flag.Parse()
 	settings, err := config.Load(*file, nil, flag.Args())
 	must(err)
@@ -77,23 +48,32 @@ func main() {
 	must(err)
 	listener, err := net.Listen("tcp", cfg.Services["http"])
 	must(err)
+	if *isObserver {
+		cfg.Observer, cfg.Services = true, nil
+	}
 	cfg.Logger = slog.Default()
 	ctx := context.Background()
 	node, err := hearsay.Start(ctx, cfg)
 	must(err)
-	store := &notes{}
-	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 64, Copies: *copies}, Service: "http", Timeout: hung}, store)
+
+	var group *quorum.Group
+	if *stage != "none" {
+		group, err = quorum.Start(node, quorum.Config{Expect: *expect, Dir: cfg.StateFile + ".quorum"})
+		must(err)
+	}
+	var store sharded.Store = &memory{}
+	if *isOnDisk {
+		store = files{newFolder(cfg.StateFile + ".data"), newFolder(cfg.StateFile + ".notes")}
+	}
+	common := sharded.Config{Placement: placement.Config{Shards: shards, Copies: *copies}, Timeout: hung}
+	service, err := sharded.Start(node, configOfRelease(common, group), store)
 	must(err)
-	var isSettled atomic.Bool
-	go func() { isSettled.Store(service.Shards().WaitSettled(ctx) == nil) }()
+
 	routes := http.NewServeMux()
-	routes.Handle("/keys/{key}", service.Handler(keyOf, store))
-	routes.HandleFunc("/ready", func(w http.ResponseWriter, _ *http.Request) {
-		if !isSettled.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-	})
-	server := &http.Server{Handler: routes}
+	routes.Handle("/", status.Handler(node))
+	notes{service, store}.addRoutes(routes)
+	addProbes(routes, service.Shards(), group)
+	server := &http.Server{Handler: handlerOfRelease(service, routes)}
 	go server.Serve(listener) // until Shutdown
 	select {
 	case <-node.Done():
@@ -103,6 +83,33 @@ func main() {
 		must(server.Shutdown(ctx))
 		must(node.Leave(ctx))
 	}
+}
+
+// addProbes adds the routes that tell the member's state by their status.
+func addProbes(routes *http.ServeMux, placed *placement.Shards, group *quorum.Group) {
+	probe := func(path string, holds func(context.Context) bool) {
+		routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			if !holds(r.Context()) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})
+	}
+	probe("/started", func(context.Context) bool { return true })
+	probe("/settled", func(context.Context) bool { return placed.Table().Settled() })
+	probe("/quorum", func(ctx context.Context) bool {
+		s, err := group.Status(ctx)
+		return err == nil && s.State == quorum.StateReady
+	})
+	var hasHeld atomic.Bool
+	probe("/never-held", func(context.Context) bool { return !hasHeld.Load() })
+	go func() {
+		for shard := 0; !placed.HoldsShard(shard); shard = (shard + 1) % shards {
+			if shard == 0 {
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		hasHeld.Store(true)
+	}()
 }
 
 func must(err error) {

@@ -21,6 +21,13 @@ exits $warned $gate -set services=web=80,db=81 -health-check web=ttl:1m
 exits $warned $gate -health-check 'a=http://127.0.0.1/odata/$Health'
 exits 0 $gate -health-check a=ttl:1m -health-check b=ttl:1m
 
+# A placement, with and without leases.
+exits $(changed 'Add `owners_only: true`' 0 78) $gate -placement shards=16
+exits 0 $gate -placement $(changed 'Add `owners_only: true`' shards=16 shards=16,owners_only=true)
+quorum="-placement shards=16 -expect 3 -data-dir $PWD/data"
+exits 0 $gate $quorum
+exits $(changed 'Then remove `agent.quorum.shards`' 0 78) $gate $quorum -set agent.quorum.shards=quorum
+
 # What only the agent's own host has.
 exits 0 $gate -listen 192.0.2.1:7946
 exits 0 $gate -dns 192.0.2.1:53

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 // disksFile has the disks of two members of a sharded service, before and after some changes.
@@ -62,7 +63,9 @@ func recordDisks(t *testing.T) {
 func startServices(t *testing.T, disks [2]*disk) (write func(key string, value []byte)) {
 	var services []*sharded.Service
 	for i, node := range startNodes(t, "n1", "n2") {
-		service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 1, Copies: 2}, WaitForData: true}, disks[i])
+		group, err := quorum.Start(node, quorum.Config{Expect: 2, Dir: t.TempDir()})
+		must(t, err)
+		service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 1, Copies: 2, Quorum: group}}, disks[i])
 		must(t, err)
 		services = append(services, service)
 	}

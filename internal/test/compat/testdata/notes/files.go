@@ -2,10 +2,8 @@ package main
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -59,27 +57,3 @@ func (f files) Keys() ([]string, error) {
 	all, err := f.data.all()
 	return slices.Collect(maps.Keys(all)), err
 }
-
-func (f files) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	text, err := f.Save(keyOf(r))
-	must(err)
-	body, _ := io.ReadAll(r.Body) // it is in memory
-	switch r.Method {
-	case http.MethodGet:
-		if text == nil {
-			w.WriteHeader(http.StatusNotFound)
-		}
-		_, _ = w.Write(text)
-		return
-	case http.MethodPut:
-		text = body
-	case http.MethodPost:
-		text = append(text, body...)
-	case http.MethodDelete:
-		text = nil
-	}
-	must(f.Load(keyOf(r), text))
-	w.WriteHeader(http.StatusNoContent)
-}
-
-func keyOf(r *http.Request) string { return r.PathValue("key") }
