@@ -76,11 +76,6 @@ func (c *Coordinator) Generation() Generation {
 	return 0
 }
 
-// Observed returns the node's address as the last answering seed saw it, and the
-// network. It is the zero value if no seed has answered. If it differs from the node's
-// endpoints, other members may not reach the node at them.
-func (c *Coordinator) Observed() Endpoint { return c.lifecycle.joining.observed }
-
 // SetEndpoints replaces the node's endpoints: 1 to 8, the preferred one first. An error
 // names the invalid value and has changed nothing.
 func (c *Coordinator) SetEndpoints(now Instant, endpoints []Endpoint) error {

@@ -18,6 +18,9 @@ const (
 	maxExpiredAttempts = 64
 )
 
+// indirectProbes is the number of helpers that probe a member which did not answer.
+const indirectProbes = 3
+
 // roundTimeouts is the duration of a round in probe timeouts: one for the direct probe,
 // one for the helper's probe, and one for the datagrams between the prober and the
 // helper.
@@ -335,13 +338,13 @@ func (p *prober) helperCount(probe *pendingProbe, subject *records.Entry) int {
 		return 1
 	}
 	if !p.onlyConfirms(probe) {
-		return p.cfg.IndirectProbes
+		return indirectProbes
 	}
 	// A confirmation makes do with one helper, unless the suspect still has too few accusers after a probe interval.
 	if p.trackingOf(subject.Key()).ageInPeriods == 0 || p.hasEnoughAccusers(subject) {
 		return 1
 	}
-	return p.cfg.IndirectProbes
+	return indirectProbes
 }
 
 // retry repeats the direct attempt of a probe with a single round.

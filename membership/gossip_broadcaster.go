@@ -56,6 +56,10 @@ type eagerPush struct {
 }
 
 const (
+	// gossipFanout is the number of peers in each gossip round.
+	gossipFanout = 3
+	// eagerFanout is the number of peers that receive a new update at once.
+	eagerFanout = 4
 	// eagerGap divides the gossip interval to give the least time between two eager pushes. Changes that arrive in many datagrams
 	// then leave in few, some milliseconds later.
 	eagerGap = 40
@@ -176,7 +180,7 @@ func (c *broadcaster) step() Instant {
 		return Never
 	}
 	if c.eager.isPending && c.now >= c.eager.nextAt {
-		gap, fanout := c.cfg.GossipInterval/eagerGap, c.cfg.EagerFanout
+		gap, fanout := c.cfg.GossipInterval/eagerGap, eagerFanout
 		if c.eager.isBurst {
 			gap *= 4
 			fanout = (fanout + 1) / 2
@@ -201,8 +205,8 @@ func (c *broadcaster) step() Instant {
 	return next
 }
 
-// gossipRound sends updates to GossipFanout peers.
-func (c *broadcaster) gossipRound() { c.push(c.cfg.GossipFanout) }
+// gossipRound sends updates to gossipFanout peers.
+func (c *broadcaster) gossipRound() { c.push(gossipFanout) }
 
 // push sends the waiting updates to count peers: one successor if count is above 1, and otherwise random members. Suspected members
 // are skipped, because datagrams would pile up at a paused process. In a cluster with zones, member state gets datagrams of its own,

@@ -20,10 +20,13 @@ const (
 	silentPeriods = 3
 )
 
+// joinFanout is the number of seeds that are contacted at once.
+const joinFanout = 10
+
 // contactSeeds is contactDue for the node's own seeds, without the addresses of JoinRequests.
 func (l *lifecycle) contactSeeds() Instant { return l.contactDue(&l.seeds) }
 
-// contactDue sends the Joins that are due, and returns when it must be called again. At most Config.JoinFanout Joins are in flight.
+// contactDue sends the Joins that are due, and returns when it must be called again. At most joinFanout Joins are in flight.
 // An unanswered Join counts as in flight for one gossip interval.
 func (l *lifecycle) contactDue(seeds *seedList) Instant {
 	inFlight := countFunc(seeds.list, func(s seed) bool {
@@ -33,7 +36,7 @@ func (l *lifecycle) contactDue(seeds *seedList) Instant {
 	for i := range seeds.list {
 		s := &seeds.list[i]
 		if !s.isSelf() && l.now >= s.dueAt {
-			if inFlight >= l.cfg.JoinFanout {
+			if inFlight >= joinFanout {
 				return l.now.Add(l.cfg.GossipInterval)
 			}
 			inFlight++

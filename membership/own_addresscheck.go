@@ -60,7 +60,8 @@ const (
 type Reach struct {
 	// Peer is the source address of the last envelope of a live member, or the zero value.
 	Peer netip.AddrPort
-	// Observed is the node's address as the last answering seed or member saw it, and the network.
+	// Observed is the node's address as the last answering seed or member saw it, and the network. It is the zero value before the
+	// first answer.
 	Observed Endpoint
 	// Reached reports that a member has reached this node at its endpoints.
 	Reached bool
@@ -71,7 +72,8 @@ type Reach struct {
 // Reach returns how other members reach this node. If they do not, the driver can look for other
 // endpoints and call SetEndpoints.
 func (c *Coordinator) Reach() Reach {
-	return Reach{Peer: c.heard.address, Observed: c.Observed(), Reached: c.address.reachedAt != 0, Unreached: c.address.hasFailed}
+	observed := c.lifecycle.joining.observed
+	return Reach{Peer: c.heard.address, Observed: observed, Reached: c.address.reachedAt != 0, Unreached: c.address.hasFailed}
 }
 
 // isReachable reports whether the node may assume that members reach its endpoints. A proof counts for the pause tolerance, since

@@ -220,7 +220,7 @@ func TestPartnersConfirmACrash(t *testing.T) {
 		}
 		probers, probes = probers+min(count, 1), probes+count
 	}
-	if count := len(contacts[victim.at]); probers > 2*overlayRings || count > 2*overlayRings+probes*victim.core.cfg.IndirectProbes {
+	if count := len(contacts[victim.at]); probers > 2*overlayRings || count > 2*overlayRings+probes*indirectProbes {
 		t.Errorf("%d members have turned to the suspect, for %d probes of %d members", count, probes, probers)
 	}
 }

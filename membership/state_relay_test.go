@@ -728,11 +728,7 @@ func TestValidateNamesEveryInvalidField(t *testing.T) {
 		"GossipInterval":   func(c *Config) { c.GossipInterval = 2 * time.Second },
 		"TopologyInterval": func(c *Config) { c.TopologyInterval = -1 },
 		"PauseTolerance":   func(c *Config) { c.PauseTolerance = time.Millisecond },
-		"IndirectProbes":   func(c *Config) { c.IndirectProbes = 17 },
-		"GossipFanout":     func(c *Config) { c.GossipFanout = -1 },
-		"EagerFanout":      func(c *Config) { c.EagerFanout = 17 },
 		"AnswerDatagrams":  func(c *Config) { c.AnswerDatagrams = 65 },
-		"JoinFanout":       func(c *Config) { c.JoinFanout = 65 },
 		"DatagramBudget":   func(c *Config) { c.DatagramBudget = 319 },
 		"MaxEnvelopeBytes": func(c *Config) { c.MaxEnvelopeBytes = 1000 },
 	} {
