@@ -58,9 +58,7 @@ func (g *callGreeter) noteNewRoute(e *records.Entry) {
 }
 
 func (g *callGreeter) send(to destination) {
-	d := g.newEnvelope(to)
-	d.envelope.Probe = to.key
-	d.envelope.Sequence = g.greetingSequence
+	d := g.openProbe(to, g.greetingSequence)
 	d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
 	g.greeted[to.address] = g.now
 	g.post(d)

@@ -311,11 +311,6 @@ func (r *callRelay) reliability() func(calls.Process) bool {
 	}
 }
 
-// isReliable reports whether the transport to a destination retransmits and orders data itself.
-func (r *callRelay) isReliable(to destination) bool {
-	return slices.Contains(r.cfg.ReliableNetworks, to.network)
-}
-
 // renewalMethod is the ID of the method by which all members renew their leases with the Raft leader (package quorum).
 var renewalMethod = state.TypeID(unlinked.RenewalMethod)
 

@@ -120,8 +120,7 @@ func (c *Coordinator) receive(in *Inbound) {
 	}
 	if c.agreement.handleDigest(&from) {
 		c.memberHeardAt = c.now // the answer may lack the record of its sender
-		_, askedAt := c.agreement.lastAsked()
-		c.massStart.noteJoinAnswer(from.envelope.Sender, c.now.Sub(askedAt))
+		c.massStart.noteJoinAnswer(from.envelope.Sender, c.now.Sub(c.agreement.last.askedAt))
 	}
 	if c.state.unverified != 0 {
 		c.state.verifyWithOwner(&from)
@@ -283,7 +282,7 @@ func (c *Coordinator) answerJoin(from *sender) {
 
 // handleJoinAck handles the first answer to a Join.
 func (c *Coordinator) handleJoinAck(from *sender) {
-	if s := c.lifecycle.seedOf(from.envelope.Ack); s != nil && s.progress != seedAnswered {
+	if s := c.lifecycle.seedOf(from.envelope.Ack); s != nil && !s.isAnswered {
 		c.heard = c.replyTo(from)
 		c.massStart.noteBusy(from)
 		c.massStart.noteJoinAnswer(from.envelope.Sender, c.now.Sub(s.lastAt))

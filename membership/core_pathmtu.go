@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -73,6 +74,11 @@ const (
 // hasStreams reports whether the transport carries envelopes larger than a datagram. Such a transport handles the path MTU
 // itself.
 func (c *core) hasStreams() bool { return c.cfg.MaxEnvelopeBytes > c.cfg.DatagramBudget }
+
+// isReliable reports whether the transport to a destination retransmits and orders data itself.
+func (c *core) isReliable(to destination) bool {
+	return slices.Contains(c.cfg.ReliableNetworks, to.network)
+}
 
 // budget returns the size of the largest envelope for one datagram to a destination.
 func (c *core) budget(to destination) int {

@@ -190,11 +190,6 @@ func (d *detector) noteEnvelope(from *sender) {
 	}
 }
 
-// rememberDeafness notes that a member which has just refuted its death could send but not receive before (see isDeaf).
-func (d *detector) rememberDeafness(e *records.Entry) {
-	d.ensureTracked(e).deafUntil = d.afterPeriods(deafPeriods)
-}
-
 // isDeaf reports whether a member that was declared dead seems able to send but not to receive. This node answers its
 // envelopes with the verdict, yet pendingPeriods after the first the member has not refuted.
 func (c *core) isDeaf(key uint64) bool {
@@ -402,7 +397,7 @@ func (d *detector) noteRecord(e *records.Entry) {
 		d.noteSlow(e)
 	}
 	if wasDeaf {
-		d.rememberDeafness(e)
+		d.ensureTracked(e).deafUntil = d.afterPeriods(deafPeriods)
 	}
 	if d.hasJustReturned(e) {
 		d.ensureTracked(e).justReturnedUntil = d.afterPeriods(returnedPeriods)

@@ -144,7 +144,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	// Seeds are the addresses through which the node joins. seedOther means that the address does not seem to be this node's own.
 	for _, s := range c.lifecycle.seeds.list {
 		isConfiguredPeer := s.identity == seedOther && s.origin != seedDiscovered
-		if isConfiguredPeer && s.progress != seedAnswered && s.attempts > 1 {
+		if isConfiguredPeer && !s.isAnswered && s.attempts > 1 {
 			found.SilentSeeds = append(found.SilentSeeds, s.address)
 		}
 	}
@@ -251,10 +251,12 @@ func (x *examiner) step() Instant {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2):
 		// Answers are still arriving, as when many members need a handshake. Go back to the start of the second pass.
 		r.turn = r.length
-	case k.open == 0 && x.now < k.answeredAt.Add(routeCheckPeriods*x.cfg.ProbeInterval) && x.peers.routes.hasUnconfirmed():
+	case k.open == 0 && x.now < k.answeredAt.Add(routeCheckPeriods*x.cfg.ProbeInterval) && len(x.peers.routes.unconfirmed()) > 0:
 		// The questions have found a fallback route, which Condition reports only when it is confirmed.
 		if x.now >= k.confirmAt {
-			x.peers.routes.checkUnconfirmed()
+			for _, e := range x.peers.routes.unconfirmed() { // routeCheck.beginPeriod checks too few for a caller that waits
+				x.peers.routes.check(e)
+			}
 			k.confirmAt = x.afterPeriods(1)
 		}
 		return k.confirmAt
@@ -315,8 +317,7 @@ func (x *examiner) isQuestion(env *hearsayv1.Envelope) bool {
 func (x *examiner) answer(from *sender) {
 	room := min(from.envelope.Size(), x.cfg.DatagramBudget) - checkupHeader
 	if report := x.report(x.now, room); len(report) <= room {
-		d := x.newEnvelope(x.replyTo(from))
-		d.envelope.Ack = from.envelope.Sequence
+		d := x.openAnswer(x.replyTo(from), from.envelope.Sequence)
 		d.envelope.Checkup = report
 		x.postTo(from, d)
 	}

@@ -14,35 +14,27 @@ type privatePart = private.Part[inside]
 type inside struct {
 	*leaveMark
 	*hints
-	// memberWait lets the driver limit how long the view waits for missing members.
-	memberWait
-	quietMark
-	unknownSeeds
-	tolerance
+	c *Coordinator
 }
 
-// unknownSeeds lets a driver join before it knows any seed, as while no name resolves.
-type unknownSeeds struct{ c *Coordinator }
-
-// AwaitSeeds says that the node has seeds whose addresses are unknown. They may lead to a running cluster, so they count as seeds
-// that have not answered. Until the next SetSeeds, the node does not start alone, and the addresses of Rejoin stand in for them.
-func (u unknownSeeds) AwaitSeeds(now Instant) {
-	u.c.begin(now)
-	u.c.lifecycle.lacksSeeds = true
-	u.c.lifecycle.replaceSeeds(nil)
+// AwaitSeeds says that the node has seeds whose addresses are unknown, as while no name resolves. They may lead to a running
+// cluster, so they count as seeds that have not answered. Until the next SetSeeds, the node does not start alone, and the
+// addresses of Rejoin stand in for them.
+func (in inside) AwaitSeeds(now Instant) {
+	in.c.begin(now)
+	in.c.lifecycle.lacksSeeds = true
+	in.c.lifecycle.replaceSeeds(nil)
 }
 
-// quietMark lets a node say that it publishes to no topic, so that subscribers can ignore its crash. The mark is in the record,
-// because members without topics need it too, and because nobody passes on the state of a dead member.
-type quietMark struct{ c *Coordinator }
-
-// StartQuiet sets the mark. The driver calls it before the node has a record.
-func (m quietMark) StartQuiet() { m.c.cfg.features |= records.FeatureQuiet }
+// StartQuiet marks a node that publishes to no topic, so that subscribers can ignore its crash. The driver calls it before the node
+// has a record. The mark is in the record, because members without topics need it too, and because nobody passes on the state of a
+// dead member.
+func (in inside) StartQuiet() { in.c.cfg.features |= records.FeatureQuiet }
 
 // EndQuiet clears the mark for the rest of the process, and gossips that. It does not wait for the turn of the next eager push,
 // because the process may publish and crash before then.
-func (m quietMark) EndQuiet(now Instant) {
-	c := m.c
+func (in inside) EndQuiet(now Instant) {
+	c := in.c
 	c.begin(now)
 	c.cfg.features &^= records.FeatureQuiet
 	if c.hasRecord() && c.table.Self().Live() {
@@ -52,7 +44,7 @@ func (m quietMark) EndQuiet(now Instant) {
 }
 
 // IsQuiet reports whether a view shows a member with the mark. An unfinished leave overrides it. Any goroutine may call it.
-func (quietMark) IsQuiet(view *View, id string) bool {
+func (inside) IsQuiet(view *View, id string) bool {
 	m, ok := view.find(id)
 	var part hearsayv1.OwnerPart
 	if !ok || part.Unmarshal(m.Owner()) != nil {

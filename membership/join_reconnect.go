@@ -197,7 +197,7 @@ func (l *lifecycle) mayStartLone(s *seed) bool {
 	case s.origin != seedConfigured || s.identity != seedOther:
 		return false
 	case l.stage != stageUp:
-		return s.progress != seedAnswered
+		return !s.isAnswered
 	case l.isAbsentSeed(s):
 		return true
 	}

@@ -133,8 +133,7 @@ func (l *lifecycle) stepRequests() Instant {
 	next := Never
 	for _, r := range l.requests {
 		if r.kind == requestAfterRestart && l.stage != stageContacting && l.cfg.Partners {
-			_, askedAt := l.agreement.lastAsked()
-			isFetchingTable := !l.isJoined && l.now < askedAt.Add(l.cfg.ProbeInterval)
+			isFetchingTable := !l.isJoined && l.now < l.agreement.last.askedAt.Add(l.cfg.ProbeInterval)
 			// Under the load of a mass start, pace forbids connections beyond the node's few regular peers (ExtraPeer).
 			if isFetchingTable || !l.pace.MayContact(pace.ExtraPeer) {
 				r.endsAt = l.afterPeriods(rejoinPeriods) // the request is on hold, so its time does not run

@@ -19,8 +19,8 @@ type seed struct {
 	origin seedOrigin
 	// identity says whether the address leads to this node itself.
 	identity seedIdentity
-	// progress says whether the last Join was answered.
-	progress seedProgress
+	// isAnswered is true if the last Join was answered.
+	isAnswered bool
 	// network is the index in Config.Endpoints of the transport that Joins use. An address does not say which transport listens
 	// there, so each unanswered Join moves on to the next.
 	network int
@@ -69,15 +69,6 @@ const (
 	seedSelf
 )
 
-// seedProgress is what has become of the last Join to a seed.
-type seedProgress uint8
-
-const (
-	seedUnasked  seedProgress = iota // no Join was sent yet
-	seedAsked                        // the last Join has no answer
-	seedAnswered                     // the last Join was answered
-)
-
 // configuredIdentity returns the identity of a seed before any Join.
 func configuredIdentity(isOwnAddress bool) seedIdentity {
 	if isOwnAddress {
@@ -101,7 +92,7 @@ func (s *seed) noteLoopBack() {
 		s.attempts = 0 // the expected outcome, so the seed must not count as unresponsive
 	}
 	switch {
-	case s.progress == seedAnswered:
+	case s.isAnswered:
 		// Another node has answered the same Join, so this was only a copy.
 	case s.isSelf():
 		s.identity = seedSelfByLoop
@@ -114,7 +105,7 @@ func (s *seed) noteLoopBack() {
 func (s *seed) noteAnswer(key uint64) {
 	s.key = key
 	s.identity = seedOther
-	s.progress = seedAnswered
+	s.isAnswered = true
 	s.attempts = 0
 }
 
@@ -163,7 +154,7 @@ func (l *seedList) reviewOwn(isSelf func(netip.AddrPort) bool) {
 // seed. A node then usually needs only one connection, and a random first spreads the joining nodes over the seeds.
 func (l *seedList) stagger(now Instant, first int, delay time.Duration) {
 	for i := range l.list {
-		if s := &l.list[(first+i)%len(l.list)]; s.attempts == 0 && s.progress != seedAnswered {
+		if s := &l.list[(first+i)%len(l.list)]; s.attempts == 0 && !s.isAnswered {
 			s.dueAt = now.Add(time.Duration(min(i, 1)) * delay)
 		}
 	}

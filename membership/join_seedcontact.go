@@ -30,7 +30,7 @@ func (l *lifecycle) contactSeeds() Instant { return l.contactDue(&l.seeds) }
 // An unanswered Join counts as in flight for one gossip interval.
 func (l *lifecycle) contactDue(seeds *seedList) Instant {
 	inFlight := countFunc(seeds.list, func(s seed) bool {
-		return s.attempts > 0 && s.progress != seedAnswered && l.now < s.lastAt.Add(l.cfg.GossipInterval)
+		return s.attempts > 0 && !s.isAnswered && l.now < s.lastAt.Add(l.cfg.GossipInterval)
 	})
 	next := Never
 	for i := range seeds.list {
@@ -71,7 +71,7 @@ func (l *lifecycle) contactSeed(s *seed) {
 		s.sequence = l.random.sequence()
 	}
 	s.attempts++
-	s.progress = seedAsked
+	s.isAnswered = false
 	s.dueAt = l.now.Add(wait)
 	l.stats.JoinsSent++
 	l.sendJoin(s)
@@ -131,7 +131,7 @@ func (l *lifecycle) isSeed(e *records.Entry) bool {
 
 // hasPendingSeed reports whether any seed other than this node has not answered yet.
 func (l *lifecycle) hasPendingSeed() bool {
-	return l.lacksSeeds || l.findSeed(func(s *seed) bool { return !s.isSelf() && s.progress != seedAnswered }) != nil
+	return l.lacksSeeds || l.findSeed(func(s *seed) bool { return !s.isSelf() && !s.isAnswered }) != nil
 }
 
 // seedOf returns the seed to which the Join with that sequence number was sent, or nil.

@@ -85,7 +85,7 @@ func TestSeedThatNeedsConnectionsIsFoundQuicklyOnlyOnLoopback(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := (memberWait{seed}).IsFoundQuickly(); got != test.isQuick {
+		if got := (inside{c: seed}).IsFoundQuickly(); got != test.isQuick {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

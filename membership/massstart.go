@@ -20,12 +20,6 @@ type massStart struct {
 	mustSendDead bool
 }
 
-// newPace returns the pace of the node with that configuration and member table.
-func newPace(cfg *Config, table *records.Table) pace.Pace {
-	settings := pace.Config{ProbeInterval: cfg.ProbeInterval, GossipInterval: cfg.GossipInterval, HasConnections: cfg.Partners}
-	return pace.New(settings, table.LiveCount)
-}
-
 // isStart reports whether a record may be one of the two that a member publishes when it starts: Joining, and then Up. Their
 // incarnation is 0, because the member has not had to refute a suspicion yet.
 func isStart(e *records.Entry) bool {

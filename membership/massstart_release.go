@@ -44,11 +44,7 @@ func (r *seedRelease) step() Instant {
 	}
 	count := min(len(r.waiting), pace.MaxOpenJoins)
 	for _, key := range r.waiting[:count] {
-		e := r.livePeer(key)
-		if e == nil {
-			continue // the member has died or left while it waited
-		}
-		if to, ok := r.peers.route(e); ok {
+		if to, ok := r.peers.routeTo(key); ok { // the member may have died or left while it waited
 			r.post(r.newEnvelope(to)) // the header says all
 		}
 	}

@@ -293,7 +293,7 @@ func (o *ownRecord) stepSelfState(wall time.Time) Instant {
 			o.apply(onOneWayOutage, nil)
 		}
 	}
-	agreedAt, isLossy := o.agreement.lastAgreedAt(), o.link.state == linkLossy
+	agreedAt, isLossy := o.agreement.agreedAt, o.link.state == linkLossy
 	if isLossy {
 		o.absence = AbsencePacketLoss // name the real cause, even if the absence began with a verdict
 	}

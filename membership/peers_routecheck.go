@@ -68,7 +68,7 @@ func (r *routeCheck) noteGreeting(from *sender) {
 	}
 }
 
-// check probes a member on all networks, unless it has just done so. e may be nil.
+// check probes a member on all networks, unless it has just done so or the member is quarantined. e may be nil.
 func (r *routeCheck) check(e *records.Entry) {
 	hasChoice := e != nil && e.Live() && r.hasSecondRoute(e)
 	if !hasChoice || r.begun == maxRouteChecks {
@@ -170,29 +170,15 @@ func (r *routeCheck) beginPeriod() {
 	}
 }
 
-// isUnconfirmed reports whether a live member has a fallback route that no event has reported yet.
-func (r *routeCheck) isUnconfirmed(w *trackedMember) bool {
-	return w.fallback.answers > 0 && w.fallback.answers < reportedAnswers && r.livePeer(w.Key) != nil
-}
-
-// hasUnconfirmed reports whether any member has such a route.
-func (r *routeCheck) hasUnconfirmed() bool {
-	for i := range r.trackedMembers.Len() {
-		if r.isUnconfirmed(r.trackedMembers.At(i)) {
-			return true
-		}
-	}
-	return false
-}
-
-// checkUnconfirmed checks these members now. beginPeriod checks too few of them for a caller that waits.
-func (r *routeCheck) checkUnconfirmed() {
+// unconfirmed returns the live members with a fallback route that no event has reported yet.
+func (r *routeCheck) unconfirmed() (members []*records.Entry) {
 	for i := range r.trackedMembers.Len() {
 		w := r.trackedMembers.At(i)
-		if r.isUnconfirmed(w) && !r.quarantine.has(r.livePeer(w.Key)) {
-			r.check(r.livePeer(w.Key))
+		if e := r.livePeer(w.Key); e != nil && w.fallback.answers > 0 && w.fallback.answers < reportedAnswers {
+			members = append(members, e)
 		}
 	}
+	return members
 }
 
 // reported returns the fallback routes in use that an event has reported, sorted by member.

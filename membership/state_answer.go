@@ -124,7 +124,7 @@ func (a *stateAnswer) flush() bool {
 	if a.isCut && d.stateDeltas[0].Owner == d.lastDelta().Owner {
 		a.isBulk = true
 	}
-	if a.isBulk && slices.Contains(a.relay.cfg.ReliableNetworks, a.to.network) {
+	if a.isBulk && a.relay.isReliable(a.to) {
 		d.class = traffic.ClassBulk
 	}
 	a.relay.stats.StateAnswers += uint64(len(d.stateDeltas))

@@ -34,7 +34,8 @@ func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {
 	}
 	c.announcePlacement(changes)
 
-	if c.cfg.StartsUnhealthy && hasHealth(changes) && healthIn(c.state.own) != HealthUnhealthy {
+	isHealth := func(ch state.Change) bool { return ch.Slot == healthSlot }
+	if c.cfg.StartsUnhealthy && slices.ContainsFunc(changes, isHealth) && healthIn(c.state.own) != HealthUnhealthy {
 		// The node has become healthy for the first time, so its record must stop saying that it starts unhealthy.
 		cfg := c.cfg
 		cfg.StartsUnhealthy = false
@@ -53,11 +54,6 @@ func (c *Coordinator) writeOwn(changes []state.Change) error {
 		return err
 	}
 	return c.state.write(changes)
-}
-
-// hasHealth reports whether changes set or remove the field with the member's health.
-func hasHealth(changes []state.Change) bool {
-	return slices.ContainsFunc(changes, func(ch state.Change) bool { return ch.Slot == healthSlot })
 }
 
 // OwnState returns the node's own state. Callers must not change it.

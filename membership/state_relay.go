@@ -157,13 +157,10 @@ type StateChange struct {
 // The first call starts the recording and returns nothing. From then on, call it
 // regularly, because the list grows until the next call. The slice is valid until the
 // next call.
-func (c *Coordinator) StateChanges() []StateChange { return c.state.takeChanges() }
-
-// takeChanges returns the recorded changes and starts a new list.
-func (s *stateRelay) takeChanges() []StateChange {
-	s.isRecording = true
-	s.noteDropped()
-	return s.changes.take()
+func (c *Coordinator) StateChanges() []StateChange {
+	c.state.isRecording = true
+	c.state.noteDropped()
+	return c.state.changes.take()
 }
 
 // noteChanges records changes of a member's state for StateChanges. If they include its health or its services, which views show,

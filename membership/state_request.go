@@ -2,7 +2,6 @@ package membership
 
 import (
 	"container/heap"
-	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
@@ -192,7 +191,7 @@ func (s *stateRelay) noteStream(askedAt Instant) {
 // only with its connection, and each retry would queue another copy behind it.
 func (s *stateRelay) awaitStream(gap *stateGap, peer destination) {
 	switch {
-	case !slices.Contains(s.cfg.ReliableNetworks, peer.network):
+	case !s.isReliable(peer):
 		// Datagrams can be lost, so the usual retries apply.
 	case gap.passesOn || gap.isAnswering: // the answer is probably large
 		// passesOn marks a write that was too large to gossip, and isAnswering an answer of which a part has arrived.

@@ -275,11 +275,6 @@ func (a *agreement) isDue() bool { return a.now >= a.nextAt }
 // awaitsAnswer reports whether the last question is open and has not timed out.
 func (a *agreement) awaitsAnswer() bool { return a.last.isOpen && !a.isDue() }
 
-// lastAsked returns to whom and when the last question was sent.
-func (a *agreement) lastAsked() (key uint64, at Instant) { return a.last.to.key, a.last.askedAt }
-
-func (a *agreement) lastAgreedAt() Instant { return a.agreedAt }
-
 // step continues a download, or sends the next question if one is due. It returns when it must be called again. hasNoMember is true
 // if a question was due, but there was nobody to ask.
 func (a *agreement) step() (next Instant, hasNoMember bool) {

@@ -85,7 +85,7 @@ func (a *agreement) handleEqualDigest(from *sender, isAnswer, isMember bool) {
 // that has answered this node.
 func (a *agreement) hasWholeTable(from *sender) bool {
 	if hasFlag(from, hearsayv1.EnvelopeFlagCold) {
-		isSender := func(s seed) bool { return s.progress == seedAnswered && s.key == from.envelope.Sender }
+		isSender := func(s seed) bool { return s.isAnswered && s.key == from.envelope.Sender }
 		return a.isCold() && slices.ContainsFunc(a.seeds.list, isSender)
 	}
 	return !isJoiningSender(from)

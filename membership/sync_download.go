@@ -175,7 +175,7 @@ func (l *download) request() {
 // streamWait returns the least time to wait for the next page. On a reliable transport it is long, because a late page is not lost,
 // and a retry would fetch it twice. Once such a wait has timed out, the source has probably failed, so further waits are short.
 func (l *download) streamWait() time.Duration {
-	if l.unanswered == 0 && slices.Contains(l.cfg.ReliableNetworks, l.source.network) {
+	if l.unanswered == 0 && l.isReliable(l.source) {
 		return l.cfg.PauseTolerance
 	}
 	return 0

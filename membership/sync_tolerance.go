@@ -12,15 +12,12 @@ import "slices"
 // A node says in its envelopes that only its quarantines make its view differ, and in its reply to a checklist how far its view has
 // come apart from them.
 
-// tolerance lets the driver make the present wait for convergence tolerant.
-type tolerance struct{ c *Coordinator }
-
-// TolerateQuarantines applies until the next call of Coordinator.AwaitConverged.
-func (t tolerance) TolerateQuarantines() { t.c.agreement.tally.ignoresQuarantines = true }
+// TolerateQuarantines makes the present wait tolerant, until the next call of Coordinator.AwaitConverged.
+func (in inside) TolerateQuarantines() { in.c.agreement.tally.ignoresQuarantines = true }
 
 // PartialConvergence returns the result of the present wait if it has ended apart from quarantines, or else nil. The driver then
 // calls Coordinator.AwaitConverged, as after the event.
-func (t tolerance) PartialConvergence() *Converged { return t.c.views.convergedExceptQuarantines }
+func (in inside) PartialConvergence() *Converged { return in.c.views.convergedExceptQuarantines }
 
 // hiddenMembers describes the live members that the quarantines of this node keep out of its view.
 type hiddenMembers struct {

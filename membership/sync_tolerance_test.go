@@ -23,7 +23,7 @@ func withQuarantine(t *testing.T, seed uint64) *cluster {
 // awaitTolerantly is await for a tolerant wait.
 func (c *cluster) awaitTolerantly(n *testNode) func() bool {
 	done := c.await(n)
-	tolerance{n.Coordinator}.TolerateQuarantines()
+	inside{c: n.Coordinator}.TolerateQuarantines()
 	return done
 }
 

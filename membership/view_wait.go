@@ -3,13 +3,11 @@ package membership
 import (
 	"net/netip"
 	"slices"
-
-	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // A node that misses most of its members waits for them before it calls its view current (view_assessor.go). It cannot
 // tell a long partition from the end of those members, so an operator decides when to stop waiting: with
-// Coordinator.Forget, with Coordinator.AcceptView, or in advance with a timeout (memberWait). This file sets up, reports
+// Coordinator.Forget, with Coordinator.AcceptView, or in advance with a timeout (inside.StopWaiting). This file sets up, reports
 // and ends that wait.
 
 // forget stops expecting an absent member from before the restart, and reports whether the node was waiting for that
@@ -32,19 +30,18 @@ func (a *assessor) isPresent(id string) bool {
 // lacked returns the sorted IDs of the members that this node waits for (Condition.Lacked). If it waits only because
 // another member lacks members, by is that member's ID (Condition.LackedBy).
 func (a *assessor) lacked() (ids []string, by string) {
-	add := func(e *records.Entry) { ids = append(ids, e.ID()) }
 	switch a.doubt {
 	case doubtExpecting:
 		ids = slices.DeleteFunc(slices.Clone(a.expected), a.isPresent)
 	case doubtCutOff, doubtMinority:
 		for _, e := range a.table.Peers() {
 			if a.doubt == doubtCutOff || a.partition.ShowsAsDead(e.Key()) {
-				add(e)
+				ids = append(ids, e.ID())
 			}
 		}
 		for _, e := range a.table.Gone() {
 			if a.outage.has(e.ID()) {
-				add(e)
+				ids = append(ids, e.ID())
 			}
 		}
 	case doubtShared:
@@ -78,23 +75,20 @@ func (c *Coordinator) AcceptView(now Instant) {
 	c.detector.confirmUnaccused() // most unsuspected members run, and probes will find those that do not
 }
 
-// memberWait lets the program that drives the coordinator put a timeout on the wait for members.
-type memberWait struct{ c *Coordinator }
-
 // LacksMembers reports whether only the return of members, or an operator, can make the view current. It is false just
 // after an isolation, while the node is still finding out which members run.
-func (w memberWait) LacksMembers() bool {
-	return w.c.assessor.doubt.lacksMembers() && !w.c.partition.IsRecovering()
+func (in inside) LacksMembers() bool {
+	return in.c.assessor.doubt.lacksMembers() && !in.c.partition.IsRecovering()
 }
 
 // IsFoundQuickly reports whether the next Join of a member that seeks this node would arrive at once. If it needs a connection, it
 // may wait for a dial that began while this host was down, and whose packets are repeated only after seconds.
-func (w memberWait) IsFoundQuickly() bool { return !w.c.cfg.Partners || w.c.assessor.isOnLoopback() }
+func (in inside) IsFoundQuickly() bool { return !in.c.cfg.Partners || in.c.assessor.isOnLoopback() }
 
 // EndFoundingIfAlone ends the wait for an older cluster if the node has begun a cluster, and knows of no other node. It
 // reports whether that is so.
-func (w memberWait) EndFoundingIfAlone() bool {
-	a := &w.c.assessor
+func (in inside) EndFoundingIfAlone() bool {
+	a := &in.c.assessor
 	knowsOthers := a.hasHeardOthers || len(a.table.Peers())+len(a.table.Gone()) > 0
 	if knowsOthers || a.foundBy == Never {
 		return false
@@ -104,8 +98,8 @@ func (w memberWait) EndFoundingIfAlone() bool {
 }
 
 // StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so their deaths are only presumed.
-func (w memberWait) StopWaiting(now Instant) {
-	c := w.c
+func (in inside) StopWaiting(now Instant) {
+	c := in.c
 	presumed := c.views.presumedDead
 	for _, e := range c.table.Peers() {
 		presumed = append(presumed, e.ID())
