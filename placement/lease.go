@@ -12,7 +12,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 )
 
 const (
@@ -47,11 +46,11 @@ type lease struct {
 	taken []atomic.Uint64
 	// held has the shards whose locks this member had and wanted in the latest review. Only setFence changes held and
 	// taken.
-	held shardset.Set
+	held locks.Bitmap
 	// table is the table from which owned was computed.
 	table *Table
 	// owned has the shards whose first owner is this member.
-	owned shardset.Set
+	owned locks.Bitmap
 	// ended has the shards that this member has stopped holding within the last handoverIntervals.
 	ended map[int]endedHold
 	// promises has the shards whose locks are kept because of Shards.Promise.
@@ -105,8 +104,8 @@ func openLease(s *Shards) (*lease, error) {
 		watching:      ctx,
 		stopWatching:  stop,
 		taken:         make([]atomic.Uint64, shards),
-		held:          shardset.New(shards),
-		owned:         shardset.New(shards),
+		held:          locks.NewBitmap(shards),
+		owned:         locks.NewBitmap(shards),
 		ended:         map[int]endedHold{},
 		promises:      newPromises(shards),
 		session:       session{state: sessionNone},
@@ -168,14 +167,12 @@ func (q *lease) review() {
 	// Package sharded keeps a shard that has moved until it has finished the shard's requests and calls Release.
 	if s.isSharded {
 		wanted = slices.Clone(wanted)
-		for at := range wanted {
-			wanted[at] |= q.held[at]
-		}
+		wanted.Union(q.held)
 	}
 	hasHadLease := q.isExclusive || q.canHold()
 	isExclusive := hasHadLease && !q.guard.isBarred()
 	if !isExclusive {
-		wanted = shardset.New(s.config.Shards)
+		wanted = locks.NewBitmap(s.config.Shards)
 	}
 	if isExclusive != q.isExclusive {
 		q.isExclusive = isExclusive
@@ -188,30 +185,28 @@ func (q *lease) review() {
 
 // requestLocks holds the wanted shards whose locks have been granted, asks for the locks of the other wanted shards, and
 // gives up the rest. It skips a shard that was just released, so that the successor can get the lock.
-func (q *lease) requestLocks(wanted shardset.Set) {
-	asked := shardset.New(q.s.config.Shards)
-	for at := range wanted {
-		for shard := range shardset.InWord(at, q.held[at]&^wanted[at]) {
+func (q *lease) requestLocks(wanted locks.Bitmap) {
+	asked := locks.NewBitmap(q.s.config.Shards)
+	for shard := range q.held.All() {
+		if !wanted.Has(shard) {
 			q.endHold(shard)
 		}
-		for shard := range shardset.InWord(at, wanted[at]) {
-			if isReleased := q.ended[shard].to != ""; !isReleased {
-				asked.Add(shard)
-				q.setFence(shard, q.locks.Token(shard))
-			}
+	}
+	for shard := range wanted.All() {
+		if isReleased := q.ended[shard].to != ""; !isReleased {
+			asked.Add(shard)
+			q.setFence(shard, q.locks.Token(shard))
 		}
 	}
 	q.addKept(asked)
-	q.locks.Want(asked.Encode(q.s.config.Shards))
+	q.locks.Want(asked)
 	q.scheduleExpiry()
 }
 
 // addKept adds to asked the shards whose locks this member keeps although it no longer holds them: promised shards and,
 // with Config.Handover, shards for which the application has yet to name a successor.
-func (q *lease) addKept(asked shardset.Set) {
-	for at := range asked {
-		asked[at] |= q.promises.shards[at]
-	}
+func (q *lease) addKept(asked locks.Bitmap) {
+	asked.Union(q.promises.shards)
 	if q.s.handover == nil {
 		return
 	}

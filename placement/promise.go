@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
 // Promise grants a lease to a service in another process. If this node holds the shard, it returns the fencing token
@@ -26,7 +26,7 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 // rest of the member's own lease. Shards.mu protects promises.
 type promises struct {
 	// shards has the promised shards. A shard stays in it until lifetime has passed since the end of its hold.
-	shards shardset.Set
+	shards locks.Bitmap
 	// endedIn maps each promised shard that is no longer held to the number of the review (see lease.go) that noticed
 	// this.
 	endedIn map[int]int
@@ -37,7 +37,7 @@ type promises struct {
 }
 
 func newPromises(shards int) promises {
-	return promises{shards: shardset.New(shards), endedIn: map[int]int{}}
+	return promises{shards: locks.NewBitmap(shards), endedIn: map[int]int{}}
 }
 
 func (p *promises) add(shard int, d time.Duration) {
@@ -47,13 +47,11 @@ func (p *promises) add(shard int, d time.Duration) {
 }
 
 // noteEnded finds the promised shards that this member has stopped holding, and reports whether there are new ones.
-func (p *promises) noteEnded(held shardset.Set, review int) (hasNew bool) {
-	for at := range p.shards {
-		for shard := range shardset.InWord(at, p.shards[at]&^held[at]) {
-			if p.endedIn[shard] == 0 {
-				p.endedIn[shard] = review
-				hasNew = true
-			}
+func (p *promises) noteEnded(held locks.Bitmap, review int) (hasNew bool) {
+	for shard := range p.shards.All() {
+		if !held.Has(shard) && p.endedIn[shard] == 0 {
+			p.endedIn[shard] = review
+			hasNew = true
 		}
 	}
 	return hasNew
@@ -72,7 +70,7 @@ func (p *promises) expire(review int) {
 // end refuses new promises, and returns the time in which the others run out.
 func (p *promises) end() time.Duration {
 	p.haveEnded = true
-	if p.shards.Count() == 0 {
+	if p.shards.IsEmpty() {
 		return 0
 	}
 	return p.lifetime

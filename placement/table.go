@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -153,7 +153,7 @@ func (t *Table) Owner(key []byte) string {
 func (t *Table) Owners(key []byte) []string { return t.owners[t.ShardOf(key)] }
 
 // firstOwnedBy overwrites owned with the shards whose first owner is the member id.
-func (t *Table) firstOwnedBy(id string, owned shardset.Set) {
+func (t *Table) firstOwnedBy(id string, owned locks.Bitmap) {
 	clear(owned)
 	for shard, owners := range t.owners {
 		if isFirstOwner(id, owners) {

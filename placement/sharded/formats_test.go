@@ -103,8 +103,8 @@ func dataLines(t *testing.T) []string {
 	var requests keyindex.Requests
 	requests.Add(0x0102, 0x0304, time.Time{})
 	shards := newShardSet(12)
-	shards.add(1)
-	shards.add(10)
+	shards.Add(1)
+	shards.Add(10)
 	var all keyindex.Index
 	all.Set(keyindex.Entry{Key: "key", Version: keyindex.Version{Fence: 1, Time: 2}})
 	all.Set(keyindex.Entry{Key: "other\xff", Version: keyindex.Version{Fence: 3, Time: 4}})

@@ -36,7 +36,7 @@ func (s *Service) runPart(ctx context.Context, q *keyhttp.Request) (shardSet, er
 	served := newShardSet(len(s.all))
 	for shard, t := range s.serving() {
 		if t.tenure != nil && t == before[shard] {
-			served.add(shard)
+			served.Add(shard)
 		}
 	}
 	return served, nil
@@ -89,7 +89,7 @@ func (h *httpCalls) askAll(ctx context.Context, q *keyhttp.Request, end time.Tim
 				return nil
 			}
 			for shard := range served {
-				if part.served.has(shard) {
+				if part.served.Has(shard) {
 					served[shard]++
 				}
 			}
@@ -107,7 +107,7 @@ func (h *httpCalls) askAll(ctx context.Context, q *keyhttp.Request, end time.Tim
 // have no replica and get none, because they have drained, or a filter excludes them.
 func (s *Service) membersForAll(top *topology) []*member {
 	members := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
-		isOut := !top.eligible[m.ID] && m.replicas.isEmpty()
+		isOut := !top.eligible[m.ID] && m.replicas.IsEmpty()
 		return isOut || !m.runsService()
 	})
 	isOut := !top.eligible[top.self] && s.hasNothing()

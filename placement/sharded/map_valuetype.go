@@ -48,7 +48,7 @@ func (s *Service) stake() shardedv1.Stake {
 	switch {
 	case !s.isMap || s.hasNothing():
 		return shardedv1.StakeNone
-	case s.usedShards().isEmpty():
+	case s.usedShards().IsEmpty():
 		return shardedv1.StakeReplicas
 	}
 	return shardedv1.StakeEntries

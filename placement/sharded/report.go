@@ -208,7 +208,7 @@ func problemText(f hearsay.Finding) string {
 // caller holds the mutex of the shard.
 func (t *tenure) unheard(top *topology) (ids []string) {
 	for _, f := range t.followers {
-		mayHaveData := f.member.replicas.has(t.shard.number) || slices.Contains(t.missing, f.member.ID)
+		mayHaveData := f.member.replicas.Has(t.shard.number) || slices.Contains(t.missing, f.member.ID)
 		if mayHaveData && !f.hasResponded {
 			ids = addSorted(ids, f.member.ID)
 		}

@@ -74,7 +74,7 @@ func (s *Service) needToGet() nodeapi.Need {
 	}
 	available := 0
 	for _, shard := range s.lackingShards() {
-		if top.replicas.has(shard) {
+		if top.replicas.Has(shard) {
 			available++
 		}
 	}

@@ -33,12 +33,12 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 	isConcerned := !canVouch || s.mayHaveData(top)
 	for _, sh := range s.all {
 		if isConcerned {
-			concerned.add(sh.number)
+			concerned.Add(sh.number)
 		}
 		isHeld, problem := sh.checkSecured(members, top)
 		switch {
 		case canVouch && isHeld && problem == "":
-			secured.add(sh.number)
+			secured.Add(sh.number)
 		case isHeld && report.Problem == "":
 			report.Problem = fmt.Sprintf("shard %d %s", sh.number, problem)
 		}
@@ -51,7 +51,7 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 func (s *Service) mayHaveData(top *topology) bool {
 	charter := s.group.Charter()
 	wasRecovered := charter.Group != charter.Lineage
-	return wasRecovered || top.anyStorePredatesQuorum() || !s.usedShards().isEmpty()
+	return wasRecovered || top.anyStorePredatesQuorum() || !s.usedShards().IsEmpty()
 }
 
 // checkSecured reports whether this member holds a shard, and why the shard may need the volumes of some members.

@@ -107,7 +107,7 @@ func (b *binding) typeProblem() error {
 
 // restoreType compares the type that the Store records, once its keys are read. No other function of the service runs yet.
 func (b *binding) restoreType() error {
-	if b.s.usedShards().isEmpty() {
+	if b.s.usedShards().IsEmpty() {
 		b.storedType = b.valueType
 	}
 	conflict := b.valueType.conflict(b.storedType)
@@ -133,7 +133,7 @@ func (b *binding) wouldOutdate(set *shardedv1.InSyncSet) bool {
 // noteKeysRestored runs once the Store has been read. If that has data but no quorum, it was written without one.
 func (b *binding) noteKeysRestored() {
 	if b.lineage == 0 {
-		b.predatesQuorum = !b.s.usedShards().isEmpty()
+		b.predatesQuorum = !b.s.usedShards().IsEmpty()
 	}
 }
 
@@ -155,10 +155,10 @@ func (b *binding) follow(top *topology) {
 	switch {
 	case b.lineage == lineage: // an operator has just adopted the Store
 	case b.lineage == 0 && top.isBarred: // if the rollout is undone, release 0.6 without a quorum would refuse a bound Store
-	case b.lineage == 0 && !used.isEmpty() && top.mayHaveOldMembers(): // likewise, for the data that they still use
-	case b.lineage == 0 || used.isEmpty():
+	case b.lineage == 0 && !used.IsEmpty() && top.mayHaveOldMembers(): // likewise, for the data that they still use
+	case b.lineage == 0 || used.IsEmpty():
 		b.lineage = lineage
-		if !used.isEmpty() {
+		if !used.IsEmpty() {
 			b.predatesQuorum = true
 			b.inherited = used
 		}
@@ -186,7 +186,7 @@ func (s *Service) usedShards() shardSet {
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		if sh.Len() > 0 {
-			used.add(sh.number)
+			used.Add(sh.number)
 		}
 		sh.mu.Unlock()
 	}
@@ -198,7 +198,7 @@ func (s *Service) usedShards() shardSet {
 func (b *binding) checkOrigin(shard int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.inherited.has(shard) && b.refusal == nil {
+	if b.inherited.Has(shard) && b.refusal == nil {
 		b.setForeign(fmt.Sprintf("the Store has data from before the quorum, and shard %d has begun without it", shard),
 			"move the Store aside, and start the member with an empty one; to serve its data instead, stop all members, and move "+
 				"the Stores that have begun without it and each quorum.db aside")
@@ -210,7 +210,7 @@ func (b *binding) checkOrigin(shard int) {
 func (b *binding) isInherited(shard int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.inherited.has(shard)
+	return b.inherited.Has(shard)
 }
 
 // setForeign keeps the member out because of its Store. The caller holds mu.
@@ -238,7 +238,7 @@ func (b *binding) finding() *hearsay.Finding {
 // locks it never gets.
 func (b *binding) compareShards(top *topology) {
 	var found *hearsay.Finding
-	differs := func(m *member) bool { return m.Shards != len(b.s.all) && !shardSet(m.advert.Copies).isEmpty() }
+	differs := func(m *member) bool { return m.Shards != len(b.s.all) && !shardSet(m.advert.Copies).IsEmpty() }
 	if at := slices.IndexFunc(top.others, differs); at >= 0 && b.s.hasNothing() {
 		found = new(b.s.otherShards(top.others[at].Shards))
 	}

@@ -101,7 +101,7 @@ func (s idleService) follow(group fixedGroup, others ...*member) {
 // reopen takes the binding's steps of Service.openDisk, for the Store of an earlier service.
 func (s idleService) reopen(earlier idleService) error {
 	used := earlier.usedShards()
-	err := s.disk.restoreMember(earlier.disk.memberNote(&advert{}), used.isEmpty())
+	err := s.disk.restoreMember(earlier.disk.memberNote(&advert{}), used.IsEmpty())
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (s idleService) restart() idleService {
 
 func shardsIn(set shardSet) (numbers []int) {
 	for number := range bindingShards {
-		if set.has(number) {
+		if set.Has(number) {
 			numbers = append(numbers, number)
 		}
 	}

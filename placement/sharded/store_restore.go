@@ -162,7 +162,7 @@ func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
 	}
 	for _, sh := range s.all {
 		// With another number of shards, the noted list of replicas (Copies) does not apply, and any shard may have data.
-		if int(note.Shards) != len(s.all) || shardSet(note.Copies).has(sh.number) {
+		if int(note.Shards) != len(s.all) || shardSet(note.Copies).Has(sh.number) {
 			sh.restore()
 		}
 	}

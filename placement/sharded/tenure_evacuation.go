@@ -85,7 +85,7 @@ func (sh *shard) reviewEvacuation(keepers []*member) error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	e := &sh.evacuation
-	hasReplica := func(m *member) bool { return m.replicas.has(sh.number) }
+	hasReplica := func(m *member) bool { return m.replicas.Has(sh.number) }
 	isKeeper := func(m *member) bool { return m.process == e.keeper }
 	switch {
 	case sh.epoch == epoch{}: // it is in no set, so at most a part of another replica

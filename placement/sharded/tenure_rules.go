@@ -69,7 +69,7 @@ func (t *tenure) mayHaveReplica(m *member) bool {
 		return false
 	}
 	isOnRecord := !t.isServing() && slices.Contains(t.recordedSet.Members, m.ID)
-	return isOnRecord || m.replicas.has(t.shard.number)
+	return isOnRecord || m.replicas.Has(t.shard.number)
 }
 
 // advance goes through the phases in their order, as far as it can.

@@ -69,7 +69,7 @@ func (a *absences) noteGone(m *member, top, last *topology) {
 	hasDrained := !inside.IsEligible(m.Member.Member) && gone.Status != hearsay.StatusDead
 	mayHaveUnknownData := a.hasHadContact && !hasKeptContact && !hasDrained
 	switch {
-	case !m.replicas.isEmpty() || mayHaveUnknownData:
+	case !m.replicas.IsEmpty() || mayHaveUnknownData:
 		a.add(m.ID, m.store(), top.now)
 	case gone.Status == hearsay.StatusDead:
 		a.setAway(m.ID, top.now)

@@ -43,7 +43,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 		}
 		someShards := func() shardSet {
 			set := newShardSet(shards)
-			set.add(random.IntN(1 + random.IntN(2)*(shards-1)))
+			set.Add(random.IntN(1 + random.IntN(2)*(shards-1)))
 			return set
 		}
 		publish := func(m hearsay.Member) {

@@ -3,6 +3,7 @@ package locks
 import (
 	"iter"
 	"math/bits"
+	"slices"
 )
 
 // Bitmap is a set of slots. Slot i is bit i%8 of byte i/8, and missing bytes are 0.
@@ -16,6 +17,29 @@ func (b Bitmap) Has(slot int) bool { return slot/8 < len(b) && b[slot/8]>>(slot%
 
 // Add adds a slot for which there is room.
 func (b Bitmap) Add(slot int) { b[slot/8] |= 1 << (slot % 8) }
+
+// Remove removes a slot for which there is room.
+func (b Bitmap) Remove(slot int) { b[slot/8] &^= 1 << (slot % 8) }
+
+// Union adds the slots of another set, as far as there is room.
+func (b Bitmap) Union(other Bitmap) {
+	for at := range min(len(b), len(other)) {
+		b[at] |= other[at]
+	}
+}
+
+// Count returns the number of slots in the set.
+func (b Bitmap) Count() (count int) {
+	for _, part := range b {
+		count += bits.OnesCount8(part)
+	}
+	return count
+}
+
+// IsEmpty reports whether the set has no slot.
+func (b Bitmap) IsEmpty() bool {
+	return !slices.ContainsFunc(b, func(part byte) bool { return part != 0 })
+}
 
 // All returns the slots in ascending order.
 func (b Bitmap) All() iter.Seq[int] {

@@ -1,2 +1,0 @@
-// Package shardset provides a bit set of shard numbers.
-package shardset
