@@ -36,33 +36,21 @@ type candidate struct {
 	room int
 	// accepted has the shards that the member has accepted provisionally in this pass. Once it is full, it is a heap with
 	// the farthest shard first, which a nearer shard may displace.
-	accepted []proposal
+	accepted []choice
 }
 
-// proposal is a shard that chose a member.
-type proposal struct {
-	distance uint64
-	shard    int32
-}
-
-// choice is a member that a shard may choose.
+// choice is a member that a shard may choose, or a shard that a member may accept.
 type choice struct {
 	distance uint64
-	member   int32
+	// index is that of the member, or the number of the shard.
+	index int32
 }
 
 func (c choice) isBefore(o choice) bool {
 	if c.distance != o.distance {
 		return c.distance < o.distance
 	}
-	return c.member < o.member
-}
-
-func (p proposal) isNearer(o proposal) bool {
-	if p.distance != o.distance {
-		return p.distance < o.distance
-	}
-	return p.shard < o.shard
+	return c.index < o.index
 }
 
 // assign returns the owners of each shard, as indexes of members, which must be sorted by ID.
@@ -106,7 +94,7 @@ func (a *assignment) nextZones(zoneCount int) []int32 {
 				return owner == member || isZoneTaken
 			})
 		})
-		next[shard] = a.members[c.member].zone
+		next[shard] = a.members[c.index].zone
 	}
 	return next
 }
@@ -125,17 +113,17 @@ func (a *assignment) addReplica(groupOf, wanted []int32) {
 			c, ok := a.next(shard, last[shard], isEligible)
 			if !ok { // no member has room: the nearest one exceeds its capacity
 				c, _ = a.next(shard, choice{}, isEligible)
-				a.own(shard, c.member)
+				a.own(shard, c.index)
 				break
 			}
 			last[shard] = c
-			shard = a.members[c.member].accept(proposal{c.distance, shard})
+			shard = a.members[c.index].accept(choice{c.distance, shard})
 		}
 	}
 	for i := range a.members {
 		m := &a.members[i]
 		for _, p := range m.accepted {
-			a.own(p.shard, int32(i))
+			a.own(p.index, int32(i))
 		}
 		m.accepted = m.accepted[:0]
 	}
@@ -164,7 +152,7 @@ func (a *assignment) makeRoom(groupOf, wanted []int32) {
 
 // accept accepts a shard if the member has room, or if the shard is nearer than the farthest
 // accepted one. It returns the shard that is refused or displaced, or -1.
-func (c *candidate) accept(p proposal) int32 {
+func (c *candidate) accept(p choice) int32 {
 	if len(c.accepted) < c.room {
 		c.accepted = append(c.accepted, p)
 		if len(c.accepted) == c.room {
@@ -174,10 +162,10 @@ func (c *candidate) accept(p proposal) int32 {
 		}
 		return -1
 	}
-	if c.room <= 0 || c.accepted[0].isNearer(p) {
-		return p.shard
+	if c.room <= 0 || c.accepted[0].isBefore(p) {
+		return p.index
 	}
-	refused := c.accepted[0].shard
+	refused := c.accepted[0].index
 	c.accepted[0] = p
 	c.sink(0)
 	return refused
@@ -187,10 +175,10 @@ func (c *candidate) accept(p proposal) int32 {
 func (c *candidate) sink(at int) {
 	for {
 		child := 2*at + 1
-		if child+1 < len(c.accepted) && c.accepted[child].isNearer(c.accepted[child+1]) {
+		if child+1 < len(c.accepted) && c.accepted[child].isBefore(c.accepted[child+1]) {
 			child++
 		}
-		if child >= len(c.accepted) || c.accepted[child].isNearer(c.accepted[at]) {
+		if child >= len(c.accepted) || c.accepted[child].isBefore(c.accepted[at]) {
 			return
 		}
 		c.accepted[at], c.accepted[child] = c.accepted[child], c.accepted[at]
@@ -207,7 +195,7 @@ func (a *assignment) next(shard int32, after choice, isEligible func(member int3
 				return choice{}, false
 			}
 		}
-		if c := a.nearest[shard][i]; after.isBefore(c) && isEligible(c.member) {
+		if c := a.nearest[shard][i]; after.isBefore(c) && isEligible(c.index) {
 			return c, true
 		}
 	}

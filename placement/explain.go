@@ -19,7 +19,10 @@ func (s *Shards) explain() string {
 		return s.self + ": has closed the placement or stopped; ask another member"
 	}
 	if s.lease != nil {
-		if problem := s.lease.problem(); problem != "" {
+		if f := s.lease.guard.finding.Load(); f != nil {
+			return f.String()
+		}
+		if problem := s.lease.service.Problem(); problem != "" {
 			return problem
 		}
 	}
@@ -59,35 +62,10 @@ func (s *Shards) noOwner() hearsay.Finding {
 // longer. A short time without owners is normal after a start, while the state of the members is on its way.
 const ownerlessLimit = 5 * time.Second
 
-// ownerless stands for one uninterrupted time in which the placement has no owner. Its timer compares pointers to see
-// whether that time still lasts.
-type ownerless struct {
-	// isLong is true once the time has exceeded ownerlessLimit.
-	isLong bool
-}
-
-// checkOwnerless reports whether the placement has had no owner for ownerlessLimit. When it first finds no owner, it
-// starts a timer that logs and reports the finding. An empty view and the wait for a lease from the quorum do not count,
-// because the node and the quorum have their own findings for them. The caller holds mu.
+// checkOwnerless reports whether the placement has had no owner for ownerlessLimit. An empty view and the wait for a lease from
+// the quorum do not count, because the node and the quorum have their own findings for them. The caller holds mu.
 func (s *Shards) checkOwnerless() bool {
 	hasOtherFinding := s.node.View().Len() == 0 || s.lease != nil && !s.lease.isValid()
-	if s.isClosed || s.Table().hasOwners() || hasOtherFinding {
-		s.ownerless = nil
-		return false
-	}
-	if s.ownerless == nil {
-		begun := &ownerless{}
-		s.ownerless = begun
-		s.node.After(max(ownerlessLimit, 5*s.runtime.ProbeInterval()), func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if s.ownerless == begun && !s.isClosed {
-				begun.isLong = true
-				f := s.noOwner()
-				s.warn(f.String(), "finding", f.Kind)
-				s.report()
-			}
-		})
-	}
-	return s.ownerless.isLong
+	isOwnerless := !s.isClosed && !s.Table().hasOwners() && !hasOtherFinding
+	return s.hasLasted(&s.ownerless, isOwnerless, max(ownerlessLimit, 5*s.runtime.ProbeInterval()), s.noOwner)
 }

@@ -45,8 +45,7 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 		return 0
 	}
 	fence := s.lease.fence(shard)
-	owners := t.owners[shard]
-	if !isFirstOwner(s.self, owners) {
+	if !isFirstOwner(s.self, t.owners[shard]) {
 		return 0
 	}
 	return fence
@@ -84,7 +83,8 @@ func (s *Shards) Take(shard int, fence uint64) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.isClosed && fence < maxFence {
-		s.lease.take(shard, fence)
+	if e, ok := s.lease.ended[shard]; ok && fence > e.fence && fence < maxFence && !s.isClosed {
+		delete(s.lease.ended, shard)
+		s.lease.reviewReleases()
 	}
 }

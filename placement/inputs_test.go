@@ -88,7 +88,7 @@ func TestInputsEqualThoseFromScratch(t *testing.T) {
 			}
 			s.updating.Unlock()
 			synctest.Wait()
-			if got, want := s.Table().members, s.readAll(); !slices.Equal(got, want) || !slices.Equal(last.members, lastMembers) {
+			if got, want := s.Table().members, s.readAll(s.node.View(), s.stateOf); !slices.Equal(got, want) || !slices.Equal(last.members, lastMembers) {
 				t.Fatalf("the members are %v, want %v, and the last table unchanged", got, want)
 			}
 		}

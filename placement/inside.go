@@ -67,7 +67,10 @@ func (a shardedAPI) Withdraw(isWithdrawn bool) {
 	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lease.setWithdrawn(isWithdrawn)
+	if s.lease.session.isWithdrawn != isWithdrawn {
+		s.lease.session.isWithdrawn = isWithdrawn
+		s.lease.review()
+	}
 }
 
 // HasEntered implements inside.Shards.
@@ -147,7 +150,7 @@ func (a shardedAPI) Publish(advert []byte, ready, unready []int) {
 	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isClosed || s.node.Observer() {
+	if s.isClosed {
 		return
 	}
 	if !bytes.Equal(s.advert, advert) {

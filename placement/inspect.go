@@ -94,9 +94,9 @@ func statesIn(view *hearsay.View, node *hearsay.Node) (map[string]*hearsayv1.Pla
 
 // readAll returns the members that may own shards, sorted by compareMembers. Unlike readChanges, it reads every member,
 // and does not check to which quorum a member belongs. So it works on the partial Shards of tableIn.
-func (s *Shards) readAll() (members []Member) {
-	for m := range s.node.View().Members() {
-		if published, ready, isOpen := s.parseEntry(s.entryInAnyGroup(m)); isOpen {
+func (s *Shards) readAll(view *hearsay.View, stateOf stateOf) (members []Member) {
+	for m := range view.Members() {
+		if published, ready, isOpen := s.parseEntry(stateOf(m).GetPlacements()[s.config.Name]); isOpen {
 			if member, mayOwn := s.memberOf(m, published, ready); mayOwn {
 				members = append(members, member)
 			}

@@ -46,8 +46,8 @@ func tableIn(view *hearsay.View, node hearsay.AnyNode, config Config, stateOf st
 		return stateOf(m)
 	}
 	// This Shards never runs. It has only the fields that readAll uses.
-	s := &Shards{node: nodeWithView{node, view}, config: config, stateOf: stateOfOwner}
-	return newTable(config.Shards, config.Copies, s.readAll(), nil)
+	s := &Shards{node: node, config: config}
+	return newTable(config.Shards, config.Copies, s.readAll(view, stateOfOwner), nil)
 }
 
 // routingView returns the view whose members probably own the shards. That is the node's present view, unless the node is
@@ -77,12 +77,3 @@ func winsTie(stale *hearsay.View) bool {
 	}
 	return slices.Collect(good.Members())[0].ID == stale.Self
 }
-
-// nodeWithView is a node that shows a fixed view.
-type nodeWithView struct {
-	hearsay.AnyNode
-	view *hearsay.View
-}
-
-// View implements hearsay.AnyNode.
-func (n nodeWithView) View() *hearsay.View { return n.view }

@@ -38,9 +38,6 @@ type lease struct {
 	// guard can forbid holding shards, whatever the quorum grants.
 	guard         *guard
 	probeInterval time.Duration
-	// watching is the context of the goroutine of watch.
-	watching     context.Context
-	stopWatching context.CancelFunc
 	// taken has the token of each shard in held, and 0 for all others. A token is valid only while the lock still has it:
 	// see fence.
 	taken []atomic.Uint64
@@ -93,7 +90,6 @@ func openLease(s *Shards) (*lease, error) {
 	if err != nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
-	ctx, stop := context.WithCancel(context.Background())
 	s.awaitsSession.Store(true)
 	return &lease{
 		s:             s,
@@ -101,8 +97,6 @@ func openLease(s *Shards) (*lease, error) {
 		locks:         set,
 		guard:         newGuard(s),
 		probeInterval: s.runtime.ProbeInterval(),
-		watching:      ctx,
-		stopWatching:  stop,
 		taken:         make([]atomic.Uint64, shards),
 		held:          locks.NewBitmap(shards),
 		owned:         locks.NewBitmap(shards),
@@ -114,9 +108,9 @@ func openLease(s *Shards) (*lease, error) {
 }
 
 // watch starts a review after each grant, and after the lease of the session has begun or ended.
-func (q *lease) watch() {
+func (q *lease) watch(ctx context.Context) {
 	s := q.s
-	for s.node.WaitSignal(q.watching, q.locks.Changed()) == nil {
+	for s.node.WaitSignal(ctx, q.locks.Changed()) == nil {
 		s.mu.Lock()
 		q.review()
 		s.wake()
@@ -134,14 +128,6 @@ func (q *lease) fence(shard int) uint64 {
 
 // isValid reports whether the session has a lease at this instant. It needs no mutex.
 func (q *lease) isValid() bool { return q.service.Remaining() > 0 }
-
-// problem says why the member can hold nothing, with the remedy, or returns "". It needs no mutex.
-func (q *lease) problem() string {
-	if f := q.guard.finding.Load(); f != nil {
-		return f.String()
-	}
-	return q.service.Problem()
-}
 
 // reviewAfter waits for d in the background, and then calls do and review under Shards.mu.
 func (q *lease) reviewAfter(d time.Duration, do func()) {
@@ -236,8 +222,8 @@ func (q *lease) scheduleExpiry() {
 func (q *lease) publishChanges() {
 	s := q.s
 	q.reviewSession()
-	if err := s.publishIfChanged(); err != nil {
-		s.isUnpublished = true // the next review tries again
+	if s.isUnpublished {
+		s.isUnpublished = s.publish() != nil // after an error, the next review tries again
 	}
 	if q.hasHeldChanged {
 		q.hasHeldChanged = false
@@ -290,33 +276,12 @@ func (q *lease) release(shard int, to string) uint64 {
 	return e.fence
 }
 
-// take matters only if a shard comes back soon after this member has released it: the member may then ask for the lock
-// again at once. In all other cases, a first owner has asked for the lock already, and the quorum tells it of the grant.
-func (q *lease) take(shard int, fence uint64) {
-	if e, ok := q.ended[shard]; ok && fence > e.fence {
-		delete(q.ended, shard)
-		q.reviewReleases()
-	}
-}
-
-// reviewReleases schedules one review for many calls of release and take.
+// reviewReleases schedules one review for many calls of Release and Take.
 func (q *lease) reviewReleases() {
 	if !q.isReviewDue {
 		q.isReviewDue = true
 		q.reviewAfter(releaseDelay, func() { q.isReviewDue = false })
 	}
-}
-
-// promise implements Shards.Promise, for a shard that was held a moment ago.
-func (q *lease) promise(shard int) (fence uint64, d time.Duration) {
-	// Read the lease before the token. In the other order, the lease could belong to a later session than the token.
-	d = min(q.service.Remaining(), q.probeInterval/2)
-	fence = q.fence(shard)
-	if fence == 0 || d == 0 || q.promises.haveEnded {
-		return 0, 0
-	}
-	q.promises.add(shard, d)
-	return fence, d
 }
 
 // describe adds what other members must know about the lease to the entry that this member publishes.
@@ -326,10 +291,4 @@ func (q *lease) describe(p *hearsayv1.PlacementSettings) {
 	p.Exclusive = q.isExclusive
 	p.Fence = q.greatestFence
 	p.MissesGossip, p.MissesQuorum = q.guard.missed()
-}
-
-// close gives up all locks.
-func (q *lease) close() {
-	q.stopWatching()
-	q.locks.Close()
 }

@@ -132,7 +132,8 @@ func (s *Shards) leave(ctx context.Context) error {
 }
 
 // resign waits for the end of the times for which Shards.Promise has let other processes rely on this leaseholder. Then it
-// tells the lease that the node is about to leave.
+// makes this member own no shards, so that the next owners ask for the locks now. In a Leave, the quorum frees the locks well
+// before the other members hear of the leave.
 func (s *Shards) resign() {
 	if s.lease == nil {
 		return
@@ -140,5 +141,6 @@ func (s *Shards) resign() {
 	s.endPromises()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lease.resign()
+	s.lease.session.hasResigned = true
+	s.lease.review()
 }

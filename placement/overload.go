@@ -24,48 +24,17 @@ const (
 	overloadPatience = time.Minute
 )
 
-// overload stands for one uninterrupted time in which this member is overloaded.
-type overload struct {
-	// finding describes the overload in the latest table.
-	finding *hearsay.Finding
-	// isLong is true once the overload has lasted for overloadPatience.
-	isLong bool
-}
-
 // longOverload checks the current table, and returns the finding if an overload has lasted for overloadPatience, or else
 // nil. Shards.report calls it, under mu.
 func (s *Shards) longOverload() *hearsay.Finding {
 	table := s.Table()
 	if table != s.reported.table {
-		s.noteOverload(s.findOverload(table))
+		s.overload = s.findOverload(table)
 	}
-	if s.overload == nil || !s.overload.isLong {
+	if !s.hasLasted(&s.overloaded, s.overload != nil, overloadPatience, func() hearsay.Finding { return *s.overload }) {
 		return nil
 	}
-	return s.overload.finding
-}
-
-// noteOverload records a result of findOverload. When an overload begins, it starts a timer that logs and reports the
-// finding.
-func (s *Shards) noteOverload(found *hearsay.Finding) {
-	switch {
-	case found == nil:
-		s.overload = nil
-	case s.overload != nil:
-		s.overload.finding = found
-	default:
-		begun := &overload{finding: found}
-		s.overload = begun
-		s.node.After(overloadPatience, func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if s.overload == begun && !s.isClosed {
-				begun.isLong = true
-				s.warn(begun.finding.String(), "finding", begun.finding.Kind)
-				s.report()
-			}
-		})
-	}
+	return s.overload
 }
 
 // findOverload returns a finding if a table overloads this member, and otherwise nil.

@@ -18,7 +18,15 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lease.promise(shard)
+	q := s.lease
+	// Read the lease before the token. In the other order, the lease could belong to a later session than the token.
+	d = min(q.service.Remaining(), q.probeInterval/2)
+	fence = q.fence(shard)
+	if fence == 0 || d == 0 || q.promises.haveEnded {
+		return 0, 0
+	}
+	q.promises.add(shard, d)
+	return fence, d
 }
 
 // promises has the shards for which a result of Promise may still be valid. The lease keeps other members off these

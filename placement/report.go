@@ -3,6 +3,7 @@ package placement
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 )
@@ -19,6 +20,35 @@ type reported struct {
 	noLeases *hearsay.Finding
 	// overload is the finding "uneven_zones", or nil.
 	overload *hearsay.Finding
+}
+
+// lasting times a problem that becomes a finding only if it lasts without interruption.
+type lasting struct {
+	// timers counts the times at which the problem has begun. Only the latest timer counts.
+	timers            int
+	isPresent, isLong bool
+}
+
+// hasLasted notes whether a problem is present, and reports whether it has been for patience. When the problem begins, it starts a
+// timer that logs and reports the finding. The caller holds mu.
+func (s *Shards) hasLasted(l *lasting, isPresent bool, patience time.Duration, finding func() hearsay.Finding) bool {
+	if isPresent && !l.isPresent {
+		l.timers++
+		timer := l.timers
+		s.node.After(patience, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if l.isPresent && l.timers == timer && !s.isClosed {
+				l.isLong = true
+				f := finding()
+				s.warn(f.String(), "finding", f.Kind)
+				s.report()
+			}
+		})
+	}
+	l.isPresent = isPresent
+	l.isLong = l.isLong && isPresent
+	return l.isLong
 }
 
 // library is the name under which the placement reports to its node.

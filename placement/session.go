@@ -90,18 +90,3 @@ func (q *lease) hasWorkingSuccessor() bool {
 		return isOtherOwner && usesLeases && p.Session == sessionWorking
 	})
 }
-
-// resign makes this member own no shards, so that the next owners ask for the locks now. In a Leave, the quorum frees the
-// locks well before the other members hear of the leave.
-func (q *lease) resign() {
-	q.session.hasResigned = true
-	q.review()
-}
-
-// setWithdrawn makes the member own no shards, or undoes that.
-func (q *lease) setWithdrawn(isWithdrawn bool) {
-	if q.session.isWithdrawn != isWithdrawn {
-		q.session.isWithdrawn = isWithdrawn
-		q.review()
-	}
-}

@@ -40,21 +40,10 @@ type stateOf func(hearsay.Member) *hearsayv1.PlacementState
 // entryOf returns the entry of m. It returns nil if m is not live, belongs to an unrelated quorum (see lineage.go), or
 // has not opened the placement.
 func (s *Shards) entryOf(m hearsay.Member) *hearsayv1.PlacementSettings {
-	if s.isOfOtherGroup(m) {
+	if !m.Status.Live() || s.isOfOtherGroup(m) {
 		return nil
 	}
-	return s.entryInAnyGroup(m)
-}
-
-// entryInAnyGroup is entryOf without the check for an unrelated quorum.
-func (s *Shards) entryInAnyGroup(m hearsay.Member) *hearsayv1.PlacementSettings {
-	if !m.Status.Live() {
-		return nil
-	}
-	if state := s.stateOf(m); state != nil {
-		return state.Placements[s.config.Name]
-	}
-	return nil
+	return s.stateOf(m).GetPlacements()[s.config.Name]
 }
 
 // parseEntry returns the settings in an entry, and the shards whose data its member has. ok is false for a nil entry.
@@ -92,14 +81,6 @@ func (s *Shards) publish() error {
 		s.lease.describe(p)
 	}
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
-}
-
-// publishIfChanged calls publish if the entry is marked as changed. The caller holds mu.
-func (s *Shards) publishIfChanged() error {
-	if !s.isUnpublished {
-		return nil
-	}
-	return s.publish()
 }
 
 // Mismatch is a setting that differs between this node and another member.

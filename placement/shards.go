@@ -35,7 +35,7 @@ type Shards struct {
 	self    string
 	// replica is the member state in which each member publishes one entry for each of its placements. See settings.go.
 	replica *hearsayv1.PlacementStateReplica
-	// stateOf looks up a member in replica. tableIn substitutes another source.
+	// stateOf looks up a member in replica.
 	stateOf stateOf
 	// config is the configuration, with its defaults filled in.
 	config Config
@@ -78,10 +78,10 @@ type Shards struct {
 	advert []byte
 	// wake tells package sharded that something has changed. Without that package, it does nothing.
 	wake func()
-	// ownerless is the present time without owners, or nil while the placement has owners.
-	ownerless *ownerless
-	// overload is the present overload of this member, or nil while it owns about its share.
-	overload *overload
+	// overload describes how the latest table overloads this member, or is nil while it owns about its share.
+	overload *hearsay.Finding
+	// ownerless and overloaded time these two problems.
+	ownerless, overloaded lasting
 }
 
 // snapshot is a table that is or was current.
@@ -125,7 +125,7 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 	s.update(always)
 	if s.lease != nil {
 		s.lease.guard.limitWaitForView()
-		node.Go(s.lease.watch)
+		node.Go(func() { s.lease.watch(ctx) })
 	}
 	node.Go(func() {
 		defer s.Close() // the node has ended
@@ -186,7 +186,7 @@ func (s *Shards) open() (err error) {
 
 func (s *Shards) closeLease() {
 	if s.lease != nil {
-		s.lease.close()
+		s.lease.locks.Close()
 	}
 }
 
@@ -241,7 +241,6 @@ func (s *Shards) update(mode updateMode) {
 		s.lease.guard.follow(found)
 		s.lease.review()
 	}
-	_ = s.publishIfChanged() // fails only after the end of the node
 	s.report()
 	if mode == always || found.isRelevant {
 		s.wake()
