@@ -18,10 +18,7 @@ type links struct {
 	s *Service
 	// missing has the sorted IDs of those members, or is nil. It is replaced under mu, and read without.
 	missing atomic.Pointer[[]string]
-
-	mu sync.Mutex
-	// tested has the IDs of the members for which a goroutine of testLink runs.
-	tested map[string]bool
+	mu      sync.Mutex
 }
 
 func (l *links) missingIDs() []string {
@@ -43,50 +40,29 @@ func (l *links) missingLink(id string) *refusal {
 
 // noteMissingLink notes that a call has found no link to a member.
 func (l *links) noteMissingLink(id string) {
-	l.setLink(id, true)
-	l.testLink(id)
-}
-
-// setLink records the state of the link to a member.
-func (l *links) setLink(id string, isMissing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.isMissing(id) == isMissing {
-		return
+	if !l.isMissing(id) {
+		l.missing.Store(new(addSorted(slices.Clone(l.missingIDs()), id)))
+		l.s.wake()
+		l.s.node.Go(func() { l.awaitLink(id) })
 	}
-	ids := slices.DeleteFunc(slices.Clone(l.missingIDs()), func(other string) bool { return other == id })
-	if isMissing {
-		ids = addSorted(ids, id)
-	}
-	l.missing.Store(&ids)
-	l.s.wake()
 }
 
-// testLink starts to call a member, again and again while its link is missing.
-func (l *links) testLink(id string) {
+// awaitLink calls a member again and again while its link is missing, and then takes it off the list.
+func (l *links) awaitLink(id string) {
 	s := l.s
+	for m := s.topology.Load().member(id); m != nil; m = s.topology.Load().member(id) {
+		_, err := s.calls.sendFragment(s.ctx, m, shardedv1.Piece{}) // an empty call only tests the link
+		if !errors.Is(err, methods.ErrNoLink) {
+			break
+		}
+		if err := s.pause(s.ctx, tickInterval, nil); err != nil {
+			break
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tested[id] {
-		return
-	}
-	if l.tested == nil {
-		l.tested = map[string]bool{}
-	}
-	l.tested[id] = true
-	s.node.Go(func() {
-		for m := s.topology.Load().member(id); m != nil; m = s.topology.Load().member(id) {
-			_, err := s.calls.sendFragment(s.ctx, m, shardedv1.Piece{}) // an empty call only tests the link
-			if !errors.Is(err, methods.ErrNoLink) {
-				break
-			}
-			if err := s.pause(s.ctx, tickInterval, nil); err != nil {
-				break
-			}
-		}
-		l.mu.Lock()
-		delete(l.tested, id)
-		l.mu.Unlock()
-		l.setLink(id, false)
-	})
+	l.missing.Store(new(slices.DeleteFunc(slices.Clone(l.missingIDs()), func(other string) bool { return other == id })))
+	s.wake()
 }

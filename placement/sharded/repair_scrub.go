@@ -17,7 +17,7 @@ const scrubInterval = 7 * 24 * time.Hour
 // scrub starts to read a shard whose turn has come, at a tick. The turn in which the process has started is left out, because the
 // member is busy then.
 func (s *Service) scrub(now time.Time) {
-	if s.disk == nil || !s.repairsValues() {
+	if s.disk == nil {
 		return
 	}
 	shards := uint64(len(s.all))

@@ -28,21 +28,6 @@ func problemOf(p *shardedv1.KeyProblem) *keyProblem {
 	}
 }
 
-// problemsOf encodes the errors of shard.merge. refused maps the index of an entry in all to its error.
-func problemsOf(all []shardedv1.ShardEntry, refused map[int]error) (problems []shardedv1.KeyProblem) {
-	for i := 0; i < len(all) && len(problems) < len(refused); i++ {
-		if err := refused[i]; err != nil {
-			problems = append(problems, shardedv1.KeyProblem{
-				Key:    all[i].Key,
-				Fence:  all[i].Fence,
-				Time:   all[i].Time,
-				Reason: reasonOf(err),
-			})
-		}
-	}
-	return problems
-}
-
 func (p *keyProblem) refusal() *refusal {
 	return &refusal{text: fmt.Sprintf("the key %.200q cannot be replicated: %s", p.key, p.reason), isFinal: p.isFinal}
 }
@@ -81,5 +66,3 @@ func (k *keyProblems) rotate(tried int) {
 	tried = min(tried, len(k.keys))
 	k.keys = slices.Concat(k.keys[tried:], k.keys[:tried])
 }
-
-func (k *keyProblems) copyKeys() []string { return slices.Clone(k.keys) }

@@ -60,15 +60,6 @@ func (s *Service) successors(table *placement.Table) (ids []string) {
 	return ids
 }
 
-// checkStartingSuccessors returns an error if the drain should wait for members that are starting.
-func (s *Service) checkStartingSuccessors(d drainState) error {
-	starting := s.startingSuccessors(d.top, d.table)
-	if len(starting) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%s has not finished its start", membersOr(starting, ""))
-}
-
 // startingSuccessors returns the members that will soon be able to own shards: they read their Store, or await their first
 // lease.
 func (s *Service) startingSuccessors(top *topology, table *placement.Table) []string {

@@ -107,7 +107,7 @@ func (s *Service) needToGive() nodeapi.Need {
 	members, unshared := s.shards.Table().Members(), 0
 	for _, sh := range s.all {
 		isShared := slices.ContainsFunc(members, func(m placement.Member) bool {
-			return m.ID != top.self && m.Ready != "" && m.Ready.Has(sh.number)
+			return m.ID != top.self && m.Ready.Has(sh.number)
 		})
 		sh.mu.Lock()
 		if sh.hasReplica && !isShared {
@@ -154,7 +154,7 @@ func (s *Service) reviewStartup() {
 func (s *Service) lackingShards() (lacking []int) {
 	table, self := s.shards.Table(), s.node.ID()
 	for _, m := range table.Members() {
-		if m.ID != self || m.Ready == "" { // a placement without Handover tracks no readiness
+		if m.ID != self {
 			continue
 		}
 		for shard := range s.all {

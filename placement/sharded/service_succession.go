@@ -52,8 +52,8 @@ func (s *Service) successionOfReplicas(d drainState) (nodeapi.Succession, error)
 	if len(s.successors(d.table)) >= neededSuccessors {
 		return s.progressOfMove(d.table)
 	}
-	if err := s.checkStartingSuccessors(d); err != nil {
-		return nodeapi.Unfinished, err
+	if starting := s.startingSuccessors(d.top, d.table); len(starting) > 0 {
+		return nodeapi.Unfinished, errors.New(membersOr(starting, "") + " has not finished its start")
 	}
 	if s.disk != nil {
 		return s.unlessInterrupted(nodeapi.NoSuccessor, d)

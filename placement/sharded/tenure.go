@@ -178,15 +178,14 @@ func (t *tenure) hasLease() bool {
 	return t.s.placement.Lease(t.shard.number) == t.fence && t.ctx.Err() == nil
 }
 
-// addFollower returns the follower for a member, which may be a new one.
-func (t *tenure) addFollower(m *member) *follower {
+// addFollower makes a member a follower, unless it is one.
+func (t *tenure) addFollower(m *member) {
 	at, isKnown := slices.BinarySearchFunc(t.followers, m.ID, func(f *follower, id string) int {
 		return strings.Compare(f.member.ID, id)
 	})
 	if !isKnown {
 		t.followers = slices.Insert(t.followers, at, t.newFollower(m))
 	}
-	return t.followers[at]
 }
 
 // endTenure stops the replication, and fails the requests that wait for a confirmation.
@@ -271,14 +270,8 @@ func (t *tenure) tryHandOver(top *topology) bool {
 	}
 	sh.endTenure()
 	if fence != 0 { // else the other member takes the shard by itself
-		m := &shardedv1.Sync{
-			Shard:   uint32(sh.number),
-			Take:    fence,
-			Session: next.session,
-			IsLast:  t.isServing() && len(next.unsentKeys.keys) == 0,
-		}
 		to := next.member
-		s.node.Go(func() { s.offer(to, m) })
+		s.node.Go(func() { s.offer(to, &shardedv1.Sync{Shard: uint32(sh.number), Take: fence}) })
 	}
 	return true
 }

@@ -263,7 +263,7 @@ func (c *replicaCopy) collect(after uint64) (m *shardedv1.Sync, covered uint64, 
 // send sends a message of the session, or opens that.
 func (c *replicaCopy) send(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	s := c.shard.s
-	m.Shard, m.Session, m.HasSet = uint32(c.shard.number), c.session, true
+	m.Shard, m.Session = uint32(c.shard.number), c.session
 	ctx, cancel := s.node.WithTimeout(s.ctx, s.config.Timeout)
 	defer cancel()
 	return s.calls.sendSync(ctx, c.to, m)

@@ -186,7 +186,8 @@ func (t *tenure) fill(f *follower) {
 		// Either replica may have changed since the comparison. A new session compares them again.
 		f.session = 0
 	default:
-		t.assign(f, roleFilling)
+		f.role = roleFilling
+		f.isPulled = true // the leaseholder wants none of its entries
 	}
 }
 

@@ -19,7 +19,7 @@ func (t *tenure) needsReplica(f *follower, top *topology) bool {
 	}
 	_, isShunned := t.set.shunned[f.member.process] // it was recently evicted for not responding
 	isWelcome := top.isOwner(t.shard.number, f.member.ID) && !isShunned
-	return isWelcome || t.count(t.sendsTo) < t.s.minReplicas()
+	return isWelcome || t.count((*follower).getsEntries) < t.s.minReplicas()
 }
 
 // needsNewReplica reports whether a follower that has nothing of the shard should get it.
@@ -31,7 +31,7 @@ func (t *tenure) needsNewReplica(f *follower, top *topology) bool {
 		return true
 	}
 	// A member is expected back. Copy the shard only if the takeover has got the data, and too few replicas stay.
-	return t.phase >= phaseRecording && !t.outlastsRestart(top, t.sendsTo)
+	return t.phase >= phaseRecording && !t.outlastsRestart(top, (*follower).getsEntries)
 }
 
 // outlastsRestart reports whether the shard can wait for a member's restart without a new replica. That takes enough

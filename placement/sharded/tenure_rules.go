@@ -104,6 +104,8 @@ func (t *tenure) advance(top *topology) {
 // work returns what a follower must be sent.
 func (t *tenure) work(f *follower, top *topology) work {
 	switch {
+	case f.ctx.Err() != nil || t.phase == phaseReading: // it is a former follower, or the tenure first waits for the quorum
+		return work{}
 	case f.session == 0:
 		return work{open: f.role == roleIdle && t.needsSession(f, top)}
 	case f.role == roleIdle:
@@ -123,27 +125,6 @@ func (t *tenure) needsSession(f *follower, top *topology) bool {
 	return hasReplica || t.needsNewReplica(f, top)
 }
 
-// noteSession finds the keys in which the follower differs. The follower stays idle until advance gives it a role, and the
-// changes that are made meanwhile count as fresh.
-func (t *tenure) noteSession(f *follower) {
-	sh := t.shard
-	if t.mayTakeWritesOf(f) {
-		sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
-	}
-	if f.state.FirstEpoch == nil { // a new process lacks the IDs, even if its data is equal
-		f.appliedSent = 0
-	}
-	f.scope = nil
-	f.hasSurplus = !f.state.IsEqual && !f.state.IsEmpty
-	if !f.state.IsEqual {
-		f.scope = sh.Differences(f.state.Buckets)
-		f.sent = sh.Changes
-		f.filled = 0
-		f.backlogEnd = sh.Changes
-		f.state.Buckets = nil
-	}
-}
-
 // mayTakeWritesOf reports whether the takeover may use the replica of a follower, and so needs its request IDs. An outdated
 // replica is overwritten, so its doubts (request_retry.go) would refuse retries without need.
 func (t *tenure) mayTakeWritesOf(f *follower) bool {
@@ -151,24 +132,13 @@ func (t *tenure) mayTakeWritesOf(f *follower) bool {
 	return !t.isServing() && !isOutdated
 }
 
-// assign gives an idle follower a role.
-func (*tenure) assign(f *follower, role role) {
-	f.role = role
-	if role != roleSource {
-		f.isPulled = true // the leaseholder wants none of its entries
-	}
-}
-
-// sendsTo reports whether a follower gets the leaseholder's entries.
-func (*tenure) sendsTo(f *follower) bool { return f.role == roleFilling || f.isAwaited() }
-
 // finishBatch adds the differing keys to the first batch of a session, and the proposed epoch to the batch that makes the
 // follower current.
 func (t *tenure) finishBatch(f *follower, b *batch) {
 	b.IsLast = t.yieldsTo(f) // otherwise, only an epoch tells a follower that it has all changes
 	if !f.hasScope {
 		b.Scope = f.scope
-		b.Overwrites = t.sendsTo(f) && !f.isCurrent
+		b.Overwrites = f.getsEntries() && !f.isCurrent
 	}
 	t.addLostValues(f, b)
 	// An in-sync replica can lack a key only for a change that is not confirmed.

@@ -151,7 +151,7 @@ func (t *tenure) fetch(source *follower) {
 func (t *tenure) pull(phase phase, sources []*follower) {
 	t.phase = phase
 	for _, f := range sources {
-		t.assign(f, roleSource)
+		f.role = roleSource
 	}
 }
 
@@ -167,7 +167,7 @@ func (t *tenure) decideWithoutCurrent(top *topology, lacksResponses bool) bool {
 	isForcedByOperator := t.mayBeginWithoutData && top.now.Sub(t.askedAt) > top.timing.surveyPatience()
 	switch foreign := top.foreignMembers(); {
 	case len(top.loading) > 0:
-		t.waitReason = top.reasonToAwaitLoading()
+		t.waitReason = "the Store is still being read on " + membersOr(top.loading, "")
 	case t.recordedSet.Epoch == nil && len(foreign) > 0:
 		t.waitReason = "the Store of " + membersOr(foreign, "") + " is from another quorum"
 	case t.s.binding.wouldOutdate(&t.recordedSet):
@@ -248,7 +248,7 @@ func (t *tenure) inferCompleteness(top *topology) bool {
 	for _, f := range t.followers {
 		missing = addSorted(missing, f.state.Missing...)
 		if f.session != 0 {
-			if !f.isEmptyAndNew() {
+			if !f.state.IsEmpty || f.state.WasComplete {
 				hasReplica = true
 			}
 			if f.state.IsComplete {

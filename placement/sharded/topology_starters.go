@@ -29,11 +29,3 @@ func (s starters) at(stage inside.Stage) (ids []string) {
 	slices.Sort(ids)
 	return ids
 }
-
-// reasonToAwaitLoading returns why data that no member has reported may be about to appear, or "".
-func (top *topology) reasonToAwaitLoading() string {
-	if len(top.loading) == 0 {
-		return ""
-	}
-	return "the Store is still being read on " + membersOr(top.loading, "")
-}
