@@ -32,15 +32,14 @@
 // # Moving data
 //
 // Package placement/sharded replicates data and routes requests for you. To move data yourself, set Config.Handover,
-// follow [Shards.Changes], and call [Shards.SetReady] when a shard is loaded. [Shards.Release] and [Shards.Take]
-// hand over its lease. [docs/guides/placement.md] describes the steps.
+// follow [Shards.Changes], and call [Shards.SetReady] when a shard is loaded. [docs/guides/placement.md] describes the steps.
 //
 // To stop a member, call hearsay.Node.Drain, which waits for others to take over its shards, and then Leave.
 //
 // # Testing
 //
-// [Start] also accepts a node from package sim. Package placementtest detects conflicting owners, overlapping leases
-// and lost writes in such simulations.
+// [Start] also accepts a node from package sim. Package placementtest detects conflicting owners and overlapping leases
+// in such simulations.
 //
 // [docs/reference/placement-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/placement-guarantees.md
 // [docs/guides/placement.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/placement.md

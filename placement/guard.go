@@ -56,7 +56,11 @@ const (
 const (
 	// learningIntervals is the length of guardLearning, in probe intervals.
 	learningIntervals = 10
-	maxNamedRivals    = 16
+	// lingerIntervals is how long a replaced or forgotten rival may keep its lease.
+	lingerIntervals = 3
+	maxNamedRivals  = 16
+	// maxFence is above all valid fencing tokens. Databases store them as signed numbers.
+	maxFence = 1 << 62
 )
 
 // What a member says about live rivals.
@@ -188,7 +192,7 @@ func (g *guard) reportRivals() {
 	}
 	if previous := g.finding.Swap(nil); previous != nil {
 		g.openWaits++
-		s.lease.reviewAfter(handoverIntervals*s.runtime.ProbeInterval(), func() { g.openWaits-- })
+		s.lease.reviewAfter(lingerIntervals*s.runtime.ProbeInterval(), func() { g.openWaits-- })
 	}
 }
 

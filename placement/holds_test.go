@@ -130,31 +130,18 @@ func (h *holders) run(d time.Duration) {
 	}
 }
 
-// custody moves shards as a service does: a new owner loads a shard, and gets it from the previous holder.
-func (h *holders) custody(n *sim.Node, c placement.Change) {
-	self := h.shards[n.ID()]
+// load reports each new shard as ready, as a service does that moves its data itself.
+func (h *holders) load(n *sim.Node, c placement.Change) {
 	if slices.Contains(c.To, n.ID()) && !slices.Contains(c.From, n.ID()) {
-		n.After(10*time.Millisecond, func() { self.SetReady(c.Shard) })
-	}
-	if len(c.To) == 0 || c.To[0] == n.ID() {
-		return
-	}
-	if fence := self.Release(c.Shard, c.To[0]); fence > 0 {
-		if again := self.Release(c.Shard, c.To[0]); again != fence {
-			h.t.Errorf("a second Release returns %d, want %d", again, fence)
-		}
-		if other := self.Release(c.Shard, "other"); other != 0 {
-			h.t.Errorf("Release for another member returns %d, want 0", other)
-		}
-		n.After(time.Millisecond, func() { h.shards[c.To[0]].Take(c.Shard, fence) })
+		n.After(10*time.Millisecond, func() { h.shards[n.ID()].SetReady(c.Shard) })
 	}
 }
 
-func TestCustodyTakesMilliseconds(t *testing.T) {
+func TestHandoverTakesMilliseconds(t *testing.T) {
 	for _, copies := range []int{1, 2} {
 		var h *holders
 		config := placement.Config{Shards: 16, Copies: copies, Handover: time.Minute}
-		h = startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, func(n *sim.Node, c placement.Change) { h.custody(n, c) })
+		h = startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, func(n *sim.Node, c placement.Change) { h.load(n, c) })
 		h.await(10*time.Second, "start", h.areAllHeld)
 		h.run(10 * time.Second)
 		h.Add("new").Start()
@@ -178,37 +165,16 @@ func TestCustodyTakesMilliseconds(t *testing.T) {
 	}
 }
 
-func TestReleaseToMemberThatCrashes(t *testing.T) {
+func TestHandoverToMemberThatCrashes(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4, Handover: time.Second}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(10 * time.Second)
 	h.Add("new").Start()
-	loading := -1
 	h.await(5*time.Second, "a handover begins", func() bool {
-		loading = slices.IndexFunc([]int{0, 1, 2, 3}, func(shard int) bool {
-			return slices.Contains(h.shards["n0"].Table().OwnersOf(shard), "new") && h.held("new") == 0
-		})
-		return loading >= 0
+		return slices.ContainsFunc([]int{0, 1, 2, 3}, func(shard int) bool { return h.shards["n0"].Table().OwnersOf(shard)[0] == "new" })
 	})
-	previous := h.last[loading]
-	if fence := h.shards[previous.id].Release(loading, "new"); fence != previous.fence {
-		t.Fatalf("Release returns %d, want %d", fence, previous.fence)
-	}
-	if h.shards[previous.id].HoldsShard(loading) {
-		t.Error("the member holds a shard that it has released")
-	}
 	h.Node("new").Crash()
 	h.await(10*time.Second, "after the crash", h.areAllHeld)
-}
-
-func TestReleasedShardThatNobodyTakesIsHeldAgain(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4, Copies: 2}, nil)
-	h.run(10 * time.Second)
-	holder := h.shards[h.last[0].id]
-	if holder.Release(0, holder.Table().OwnersOf(0)[1]) == 0 || h.areAllHeld() {
-		t.Fatal("the shard was not released")
-	}
-	h.await(5*time.Second, "after Release", h.areAllHeld)
 }
 
 // With a pause tolerance above the pause, the view of the member stays the same.
@@ -225,29 +191,11 @@ func TestMemberHoldsAgainAfterAPauseWithoutDeath(t *testing.T) {
 	h.await(5*time.Second, "after the pause", h.areAllHeld)
 }
 
-func TestTakeIgnoresInvalidTokens(t *testing.T) {
-	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, placement.Config{Shards: 4}, nil)
-	h.run(10 * time.Second) // the first member with a session holds all shards for a moment
-	h.await(time.Second, "start", h.areAllHeld)
-	before := slices.Clone(h.last)
-	for shard, holder := range h.last {
-		for id, s := range h.inOrder() {
-			s.Take(shard, 0)
-			s.Take(shard, holder.fence) // an old message
-			if id != holder.id {
-				s.Take(shard, holder.fence+1)
-			}
-			s.Take(shard, 1<<63)
-			s.Take(-1, 1)
-			s.Take(4, 1)
-			if s.HoldsShard(4) || s.HoldsShard(-1) || s.Release(4, "n0") > 0 || s.Release(shard, "") > 0 {
-				t.Error("a shard that does not exist")
-			}
-		}
-	}
-	h.run(10 * time.Second)
-	if !slices.Equal(h.last, before) {
-		t.Errorf("the holders are %v, want %v", h.last, before)
+func TestNobodyHoldsAShardThatDoesNotExist(t *testing.T) {
+	h := startHolders(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, placement.Config{Shards: 4}, nil)
+	h.await(10*time.Second, "start", h.areAllHeld)
+	if s := h.shards["n0"]; s.HoldsShard(4) || s.HoldsShard(-1) {
+		t.Error("the member holds the shard 4 or -1")
 	}
 }
 
@@ -333,9 +281,8 @@ func TestCloseAndOpenAgain(t *testing.T) {
 	h := startHolders(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, config, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(10 * time.Second)
-	old := h.shards["n0"]
-	old.Close()
-	if h.held("n0") > 0 || old.Release(h.held()%16, "n1") > 0 {
+	h.shards["n0"].Close()
+	if h.held("n0") > 0 {
 		t.Error("the node holds shards after Close")
 	}
 	config.Quorum = h.groups["n0"]

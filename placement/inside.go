@@ -42,6 +42,13 @@ func (a shardedAPI) Lease(shard int) (fence uint64) {
 	return a.s.lease.fence(shard)
 }
 
+// Release implements inside.Shards.
+func (a shardedAPI) Release(shard int) {
+	a.s.mu.Lock()
+	defer a.s.mu.Unlock()
+	a.s.lease.release(shard)
+}
+
 // InContact implements inside.Shards.
 func (a shardedAPI) InContact() bool {
 	return a.s.lease.isValid()

@@ -3,7 +3,6 @@ package placement
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,12 +13,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
-const (
-	// handoverIntervals is the time that an application gets to complete a handover with Release, in probe intervals.
-	handoverIntervals = 3
-	// releaseDelay is the time from a call of Release to the review that publishes it. Releases within it share one review.
-	releaseDelay = time.Millisecond
-)
+// releaseDelay is the time from a release to the review that gives up the lock. Releases within it share one review.
+const releaseDelay = time.Millisecond
 
 // lease decides which shards this member holds, while the Table only says which it should hold. Each shard is a lock, for which
 // its first owner asks. The quorum grants a lock to one process at a time, so a wrong table can delay a takeover, but never makes
@@ -36,8 +31,7 @@ type lease struct {
 	// locks has one lock for each shard, with the shard's number as its slot.
 	locks locks.Set
 	// guard can forbid holding shards, whatever the quorum grants.
-	guard         *guard
-	probeInterval time.Duration
+	guard *guard
 	// taken has the token of each shard in held, and 0 for all others. A token is valid only while the lock still has it:
 	// see fence.
 	taken []atomic.Uint64
@@ -48,8 +42,6 @@ type lease struct {
 	table *Table
 	// owned has the shards whose first owner is this member.
 	owned locks.Bitmap
-	// ended has the shards that this member has stopped holding within the last handoverIntervals.
-	ended map[int]endedHold
 	// promises has the shards whose locks are kept because of Shards.Promise.
 	promises promises
 	// session decides whether this member offers to own shards.
@@ -60,25 +52,10 @@ type lease struct {
 	// isExclusive becomes true with the first lease, and is false while guard bars the member. It is published, and keeps
 	// rivals from holding shards.
 	isExclusive bool
-	// reviews counts the calls of scheduleExpiry. Entries of ended and promises carry this number, by which their timer
-	// finds them.
-	reviews int
-	// needsExpiry is true if ended has an entry for which no timer runs yet.
-	needsExpiry bool
 	// hasHeldChanged is true if taken has changed since the last call of publishChanges.
 	hasHeldChanged bool
-	// isReviewDue is true while the timer of reviewReleases runs.
+	// isReviewDue is true while the timer of release runs.
 	isReviewDue bool
-}
-
-// endedHold is a shard that this member has stopped holding, and for which Shards.Release still returns the token.
-type endedHold struct {
-	// fence is the token under which the shard was held.
-	fence uint64
-	// to is the successor, or empty if the application has not called Release yet.
-	to string
-	// endedIn is the value of lease.reviews whose timer removes the entry.
-	endedIn int
 }
 
 // openLease opens the locks of the placement, and marks the placement as waiting for its session. It asks for no
@@ -96,11 +73,9 @@ func openLease(s *Shards) (*lease, error) {
 		service:       service,
 		locks:         set,
 		guard:         newGuard(s),
-		probeInterval: s.runtime.ProbeInterval(),
 		taken:         make([]atomic.Uint64, shards),
 		held:          locks.NewBitmap(shards),
 		owned:         locks.NewBitmap(shards),
-		ended:         map[int]endedHold{},
 		promises:      newPromises(shards),
 		session:       session{state: sessionNone},
 		greatestFence: uint64(max(s.node.Now().UnixMilli(), 1)), // so the published entry has its full size from the start
@@ -170,52 +145,19 @@ func (q *lease) review() {
 }
 
 // requestLocks holds the wanted shards whose locks have been granted, asks for the locks of the other wanted shards, and
-// gives up the rest. It skips a shard that was just released, so that the successor can get the lock.
+// gives up the rest, unless they are promised.
 func (q *lease) requestLocks(wanted locks.Bitmap) {
-	asked := locks.NewBitmap(q.s.config.Shards)
 	for shard := range q.held.All() {
 		if !wanted.Has(shard) {
-			q.endHold(shard)
+			q.setFence(shard, 0)
 		}
 	}
 	for shard := range wanted.All() {
-		if isReleased := q.ended[shard].to != ""; !isReleased {
-			asked.Add(shard)
-			q.setFence(shard, q.locks.Token(shard))
-		}
+		q.setFence(shard, q.locks.Token(shard))
 	}
-	q.addKept(asked)
+	asked := slices.Clone(wanted)
+	q.keepPromises(asked)
 	q.locks.Want(asked)
-	q.scheduleExpiry()
-}
-
-// addKept adds to asked the shards whose locks this member keeps although it no longer holds them: promised shards and,
-// with Config.Handover, shards for which the application has yet to name a successor.
-func (q *lease) addKept(asked locks.Bitmap) {
-	asked.Union(q.promises.shards)
-	if q.s.handover == nil {
-		return
-	}
-	for shard, e := range q.ended { // the order does not matter
-		if e.to == "" {
-			asked.Add(shard)
-		}
-	}
-}
-
-// scheduleExpiry starts the timers for the holds and promises that have ended since its last call.
-func (q *lease) scheduleExpiry() {
-	q.reviews++
-	review := q.reviews
-	if q.promises.noteEnded(q.held, review) {
-		q.reviewAfter(q.promises.lifetime, func() { q.promises.expire(review) })
-	}
-	if q.needsExpiry {
-		q.needsExpiry = false
-		q.reviewAfter(handoverIntervals*q.probeInterval, func() {
-			maps.DeleteFunc(q.ended, func(_ int, e endedHold) bool { return e.endedIn == review })
-		})
-	}
 }
 
 // publishChanges tells the other members, the service and the node what a review has changed.
@@ -244,40 +186,15 @@ func (q *lease) setFence(shard int, fence uint64) {
 		return
 	}
 	q.held.Add(shard)
-	delete(q.ended, shard)
 	if fence >= q.greatestFence {
 		q.greatestFence = fence + 1 // a rival may use the published token itself
 		q.s.isUnpublished = true
 	}
 }
 
-// endHold stops holding a shard, and keeps its token for Shards.Release.
-func (q *lease) endHold(shard int) {
-	if fence := q.fence(shard); fence != 0 {
-		q.ended[shard] = endedHold{fence: fence, endedIn: q.reviews + 1}
-		q.needsExpiry = true
-	}
+// release stops holding a shard that review has kept for package sharded.
+func (q *lease) release(shard int) {
 	q.setFence(shard, 0)
-}
-
-// release implements Shards.Release, for valid arguments.
-func (q *lease) release(shard int, to string) uint64 {
-	if q.fence(shard) != 0 {
-		q.endHold(shard)
-	}
-	e := q.ended[shard]
-	hasOtherSuccessor := e.to != "" && e.to != to
-	if e.fence == 0 || hasOtherSuccessor {
-		return 0
-	}
-	e.to = to
-	q.ended[shard] = e
-	q.reviewReleases()
-	return e.fence
-}
-
-// reviewReleases schedules one review for many calls of Release and Take.
-func (q *lease) reviewReleases() {
 	if !q.isReviewDue {
 		q.isReviewDue = true
 		q.reviewAfter(releaseDelay, func() { q.isReviewDue = false })

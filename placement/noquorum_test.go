@@ -80,8 +80,6 @@ func TestAskingForALeaseWithoutQuorumIsAFinding(t *testing.T) {
 		"HoldsShard": func(s *placement.Shards) bool { return s.HoldsShard(0) },
 		"Fence":      func(s *placement.Shards) bool { return s.Fence(0) != 0 },
 		"Promise":    func(s *placement.Shards) bool { fence, _ := s.Promise(0); return fence != 0 },
-		"Release":    func(s *placement.Shards) bool { return s.Release(0, "next") != 0 },
-		"Take":       func(s *placement.Shards) bool { s.Take(0, 1); return false },
 	} {
 		t.Run(name, func(t *testing.T) {
 			const kind = "lease_without_quorum"

@@ -20,7 +20,7 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	defer s.mu.Unlock()
 	q := s.lease
 	// Read the lease before the token. In the other order, the lease could belong to a later session than the token.
-	d = min(q.service.Remaining(), q.probeInterval/2)
+	d = min(q.service.Remaining(), s.runtime.ProbeInterval()/2)
 	fence = q.fence(shard)
 	if fence == 0 || d == 0 || q.promises.haveEnded {
 		return 0, 0
@@ -38,6 +38,8 @@ type promises struct {
 	// endedIn maps each promised shard that is no longer held to the number of the review (see lease.go) that noticed
 	// this.
 	endedIn map[int]int
+	// reviews is the number of the latest review.
+	reviews int
 	// lifetime is the length of the longest promise so far, with a margin for clock drift.
 	lifetime time.Duration
 	// haveEnded is true once Close or Leave has begun. No promises are made after that.
@@ -54,15 +56,22 @@ func (p *promises) add(shard int, d time.Duration) {
 	p.lifetime = max(p.lifetime, d*5/4) // a quarter more, because clocks drift
 }
 
-// noteEnded finds the promised shards that this member has stopped holding, and reports whether there are new ones.
-func (p *promises) noteEnded(held locks.Bitmap, review int) (hasNew bool) {
+// keepPromises adds the promised shards to those whose locks the member asks for. It starts a timer for the ones that it has
+// stopped holding.
+func (q *lease) keepPromises(asked locks.Bitmap) {
+	p := &q.promises
+	asked.Union(p.shards)
+	p.reviews++
+	review, hasNew := p.reviews, false
 	for shard := range p.shards.All() {
-		if !held.Has(shard) && p.endedIn[shard] == 0 {
+		if !q.held.Has(shard) && p.endedIn[shard] == 0 {
 			p.endedIn[shard] = review
 			hasNew = true
 		}
 	}
-	return hasNew
+	if hasNew {
+		q.reviewAfter(p.lifetime, func() { p.expire(review) })
+	}
 }
 
 // expire forgets the shards whose hold ended in review. It is called lifetime later.

@@ -12,18 +12,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// handOver moves shards as a service does: a new owner loads a shard, and gets it from the previous holder.
+// handOver moves shards as a service does: a new owner loads a shard, and reports that it is ready.
 func handOver(w *world, n *sim.Node) {
 	self := w.shards[n]
 	for c := range self.Changes(context.Background()) {
 		if slices.Contains(c.To, n.ID()) {
 			n.After(10*time.Millisecond, func() { self.SetReady(c.Shard) })
-		}
-		if len(c.To) == 0 {
-			continue
-		}
-		if fence, next := self.Release(c.Shard, c.To[0]), w.Node(c.To[0]); fence > 0 && next.Running() && !next.Paused() {
-			w.shards[next].Take(c.Shard, fence)
 		}
 	}
 }
@@ -123,33 +117,5 @@ func TestSimulatedQuorumKeepsPromises(t *testing.T) {
 		w.movePlanned()
 		w.holder(0).Restart()
 		w.until("holders", w.isAllHeld, repairLimit)
-	})
-}
-
-func TestSimulatedQuorumReleaseReturnsTheToken(t *testing.T) {
-	forEachSeed(t, 3, worldOptions{}, func(t *testing.T, w *world) {
-		s := w.shards[w.holder(0)]
-		fence := s.Fence(0)
-		got := []uint64{s.Release(0, "next"), s.Fence(0)}
-		w.run(time.Second)
-		got = append(got, s.Release(0, "next"), s.Release(0, "other"), s.Fence(0))
-		if want := []uint64{fence, 0, fence, 0, 0}; !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
-		}
-		w.until("the first owner to hold it again", func() bool { return s.Fence(0) > fence }, repairLimit)
-	})
-}
-
-func TestSimulatedQuorumHandoverWaitsForRelease(t *testing.T) {
-	forEachSeed(t, 3, worldOptions{config: placement.Config{Handover: time.Second}}, func(t *testing.T, w *world) {
-		n := w.holder(0)
-		s, fence := w.shards[n], w.shards[n].Fence(0)
-		n.Go(func() { _ = n.Drain(context.Background()) })
-		w.until("another first owner", func() bool { return !s.HoldsShard(0) }, repairLimit)
-		if w.run(2 * time.Second); w.holder(0) != nil || s.Release(0, s.Table().OwnersOf(0)[0]) != fence {
-			t.Fatalf("the shard was not reserved: its holder is %v", w.holder(0))
-		}
-		w.until("the successor", func() bool { return w.holder(0) != nil }, 300*time.Millisecond)
-		w.until("the shards that were never released", w.isAllHeld, 2*time.Second)
 	})
 }

@@ -50,7 +50,7 @@ func (q *lease) reviewSession() {
 		q.setSession(sessionWorking)
 	case q.session.state != sessionNone && !q.session.isCheckScheduled:
 		q.session.isCheckScheduled = true
-		q.reviewAfter(q.probeInterval, q.checkLostLease)
+		q.reviewAfter(q.s.runtime.ProbeInterval(), q.checkLostLease)
 	}
 }
 

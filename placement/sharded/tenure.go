@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
 // tenure is this member's time as the leaseholder of one shard, from taking the shard to releasing or losing it. The
@@ -94,9 +92,6 @@ const (
 )
 
 func (t *tenure) isServing() bool { return t.phase == phaseServing }
-
-// takeTimeout limits the attempts to tell the next leaseholder of a handover. Without that message, it takes the shard later.
-const takeTimeout = time.Second
 
 // followPlacement begins, advances or ends the tenure of a shard, at each check. fence is the shard's fencing token from
 // before the topology was read, or 0 if this member does not hold the shard.
@@ -252,8 +247,7 @@ func (t *tenure) follower(id string) *follower {
 // reports whether the tenure has ended.
 func (t *tenure) tryHandOver(top *topology) bool {
 	s, sh := t.s, t.shard
-	next := t.follower(top.firstOwner(sh.number))
-	if next == nil {
+	if t.follower(top.firstOwner(sh.number)) == nil {
 		t.movedSince = time.Time{}
 		return false
 	}
@@ -264,28 +258,7 @@ func (t *tenure) tryHandOver(top *topology) bool {
 	if !t.mayHandOver(top) {
 		return false
 	}
-	fence := s.shards.Release(sh.number, next.member.ID)
-	if s.placement.Lease(sh.number) == t.fence {
-		return false // the release has failed, because the lease has just become invalid
-	}
+	s.placement.Release(sh.number)
 	sh.endTenure()
-	if fence != 0 { // else the other member takes the shard by itself
-		to := next.member
-		s.node.Go(func() { s.offer(to, &shardedv1.Sync{Shard: uint32(sh.number), Take: fence}) })
-	}
 	return true
-}
-
-// offer tells a member that a shard has been released to it.
-func (s *Service) offer(to *member, m *shardedv1.Sync) {
-	ctx, cancel := s.node.WithTimeout(context.WithoutCancel(s.ctx), takeTimeout)
-	defer cancel()
-	for {
-		if _, err := s.calls.sendSync(ctx, to, m); err == nil {
-			return
-		}
-		if err := s.pause(ctx, 5*retryInterval, nil); err != nil {
-			return
-		}
-	}
 }

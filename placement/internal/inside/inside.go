@@ -35,6 +35,8 @@ func Attach(shards private.Owner[Attacher], wake func()) Shards { return private
 type Shards interface {
 	// Lease returns the fencing token of a shard whose lease this member has at this instant, and else 0.
 	Lease(shard int) (fence uint64)
+	// Release gives up the lease of a shard. The member acquires it again if it is the first owner.
+	Release(shard int)
 	// Locks returns the locks of the shards.
 	Locks() locks.Set
 	// Update computes the owners again now, if an input has changed. The placement does that by itself, a moment later.

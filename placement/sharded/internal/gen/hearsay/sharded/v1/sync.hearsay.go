@@ -34,7 +34,7 @@ type Sync struct {
 	Horizon uint64
 	// Whether the member is to drop its copy.
 	IsDismissal bool
-	// The fencing token with which the holder has released the shard to the member. It needs no session.
+	// Release 0.6 announces a handover with it. Such a message opens no session, and has no effect.
 	Take uint64
 	// Always set. Release 0.6 takes a message without it for one from a holder with the gossip lease.
 	HasSet bool
