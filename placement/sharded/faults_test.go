@@ -22,22 +22,13 @@ type faults struct {
 	// stopping is the node of the last planned restart, and stopped its service at that time.
 	stopping *sim.Node
 	stopped  *Service
-	// wasAlone has the services that held shards while no other member could take a copy.
-	wasAlone map[*Service]bool
+	// lost has the shards whose only in-sync replica has crashed.
+	lost map[int]bool
 }
 
-func startFaults(t *testing.T, seed uint64, copies int, maxGap time.Duration, configure func(*Config)) *faults {
-	c := simulate(t, setup{seed: seed, nodes: 5, copies: copies, link: wideLink, configure: configure})
-	f := &faults{load: c.load(10, maxGap), wasAlone: map[*Service]bool{}}
-	c.Always("lone holders are noted", func() error {
-		for _, s := range c.services {
-			if copies > 1 && len(s.shards.Table().OwnersOf(0)) == 1 && s.shards.HoldsShard(0) {
-				f.wasAlone[s] = true
-			}
-		}
-		return nil
-	})
-	return f
+func startFaults(t *testing.T, seed uint64, copies int, maxGap time.Duration) *faults {
+	c := simulate(t, setup{seed: seed, nodes: 5, copies: copies, link: wideLink})
+	return &faults{load: c.load(10, maxGap), lost: map[int]bool{}}
 }
 
 // isOver reports whether the cluster has recovered from all faults.
@@ -47,24 +38,15 @@ func (f *faults) isRestarting() bool {
 	return f.stopping != nil && (f.services[f.stopping.ID()] == f.stopped || !f.stopping.Joined())
 }
 
-// ofMember makes a fault spare the client. Two copies hide it, unless it meets another fault.
+// ofMember makes a fault spare the client.
 func (f *faults) ofMember(begin fault) fault {
 	return func(n *sim.Node, d time.Duration) {
 		if n == f.client {
 			return
 		}
-		if f.isForgetful = false; f.copies == 1 || !f.isOver() {
-			f.forget()
-		}
 		f.endsAt = max(f.endsAt, f.Now()+d)
 		begin(n, d)
 	}
-}
-
-// split can take both copies away.
-func (f *faults) split(n *sim.Node, d time.Duration) {
-	f.forget()
-	n.SplitOff(d)
 }
 
 // restart is a planned restart. As in a rolling restart, the next member stops when the last one is back.
@@ -85,21 +67,38 @@ func (f *faults) restart(n *sim.Node, d time.Duration) {
 	})
 }
 
-func hasSession(f *follower) bool { return f.session != 0 }
-
-// crash crashes a node. The data of which it has the only copy is lost.
+// crash crashes a node. The shards of which it has the only in-sync replica are lost.
 func (f *faults) crash(n *sim.Node, d time.Duration) {
-	if s := f.services[n.ID()]; n.Running() {
-		for _, sh := range s.all {
-			for e := range sh.All() { // also the deleted ones
-				key := e.Key
-				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.tenure == nil || !slices.ContainsFunc(sh.tenure.followers, hasSession))) {
-					f.writes.Lose(key)
-				}
-			}
+	s := f.services[n.ID()]
+	for _, sh := range s.all {
+		isInSync := func(other *sim.Node) bool {
+			return other != n && other != f.client && other.Running() && !f.services[other.ID()].all[sh.number].epoch.isBefore(sh.epoch)
+		}
+		if n.Running() && sh.epoch != (epoch{}) && !slices.ContainsFunc(f.Nodes(), isInSync) {
+			f.lost[sh.number] = true
+			f.lose(func(key string) bool { return s.shardOf(key) == sh })
 		}
 	}
 	n.CrashFor(d)
+}
+
+// acceptLosses lets the shards that wait go on without their data, once all members are back.
+func (f *faults) acceptLosses() {
+	f.awaitLong(func() bool { return !f.isRestarting() && f.isUnited() })
+	f.run(defaultTimeout) // the leaseholders find the replicas that have returned
+	f.awaitLong(func() bool {
+		for _, n := range f.Nodes() {
+			if n != f.client {
+				_, _ = f.services[n.ID()].acceptLoss(context.Background()) // it fails while the member sees too few others
+			}
+		}
+		return f.isSettled()
+	})
+	for _, shard := range f.begun {
+		if !f.lost[shard] {
+			f.t.Errorf("shard %d has begun without its data, although an in-sync replica has outlasted the faults", shard)
+		}
+	}
 }
 
 func TestFaultsLoseOnlyCrashedData(t *testing.T) {
@@ -112,10 +111,10 @@ func TestFaultsLoseOnlyCrashedDataWithManySeeds(t *testing.T) {
 	forCopies(t, *seeds, overlappingFaults)
 }
 
-// With one copy, the members crash at any time. With two, one of them crashes once. Only a cache goes on after such a loss.
+// With one copy, the members crash at any time. With two, one of them crashes once. Pauses and partitions alone lose nothing.
 func overlappingFaults(t *testing.T, seed uint64, copies int) {
-	f := startFaults(t, seed, copies, 10*time.Second, asCache)
-	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, f.split, f.restart}
+	f := startFaults(t, seed, copies, 10*time.Second)
+	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff, f.restart}
 	if copies == 1 {
 		all = append(all, f.crash)
 	} else {
@@ -126,6 +125,7 @@ func overlappingFaults(t *testing.T, seed uint64, copies int) {
 	}
 	f.Disturb(*disturbed, all...)
 	f.run(*disturbed)
+	f.acceptLosses()
 	f.settle()
 }
 
@@ -141,8 +141,8 @@ func TestSingleFaultsLoseNothingWithManySeeds(t *testing.T) {
 
 // Each fault begins when the cluster has recovered from the last one. So no read may ever miss a confirmed change.
 func singleFaults(t *testing.T, seed uint64) {
-	f := startFaults(t, seed, 2, time.Second, nil)
-	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, f.restart, f.crash}
+	f := startFaults(t, seed, 2, time.Second)
+	all := []fault{(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, f.restart, (*sim.Node).CrashFor}
 	for end := f.Now() + *disturbed; f.Now() < end; {
 		f.run(draw.Below(f.Rand(), time.Second))
 		if f.isOver() {
@@ -150,7 +150,7 @@ func singleFaults(t *testing.T, seed uint64) {
 		}
 	}
 	f.settle()
-	if f.forgotten > 0 || len(f.appended[0]) == 0 {
-		t.Errorf("%d faults have met another one, and %d appends were confirmed", f.forgotten, len(f.appended[0]))
+	if len(f.appended[0]) == 0 {
+		t.Error("no append was confirmed")
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 )
 
 // logKeys is the number of keys to which several writers append, and logWriters the number of writers of each.
@@ -19,13 +17,11 @@ const logKeys, logWriters = 3, 2
 // one, but a lost append stays lost.
 type load struct {
 	*cluster
-	writes placementtest.Writes
+	writes writeLog
 	// appended has the confirmed words of each log.
 	appended [logKeys][]string
-	// isForgetful: all copies of a key may be away. Then reads can find older data or none, and an append to that
-	// replaces the log. forgotten counts the calls of forget.
-	isForgetful bool
-	forgotten   int
+	// losses counts how often each log was lost.
+	losses [logKeys]int
 	// requests counts the requests, and slowest has the longest time of one that succeeded.
 	requests int
 	slowest  time.Duration
@@ -56,14 +52,23 @@ func (l *load) repeat(maxGap time.Duration, request func(n int)) {
 	})
 }
 
-// forget notes that all copies of a key may be away from now on.
-func (l *load) forget() {
-	l.isForgetful, l.appended = true, [logKeys][]string{}
-	l.forgotten++
+// lose notes that the data of some keys is gone. Reads can then find older data or none.
+func (l *load) lose(isLost func(key string) bool) {
+	for _, key := range l.writes.Keys() {
+		if isLost(key) {
+			l.writes.Lose(key)
+		}
+	}
+	for log := range logKeys {
+		if isLost(fmt.Sprint("log", log)) {
+			l.appended[log] = nil
+			l.losses[log]++
+		}
+	}
 }
 
-// request sends a request to a member that a load balancer would use. isExact: the load was not forgetful meanwhile.
-func (l *load) request(method, key, value string) (body string, isExact bool, err error) {
+// request sends a request to a member that a load balancer would use.
+func (l *load) request(method, key, value string) (body string, err error) {
 	var members []string
 	for m := range l.client.Members() {
 		if m.ID != clientID && m.Available() {
@@ -71,16 +76,16 @@ func (l *load) request(method, key, value string) (body string, isExact bool, er
 		}
 	}
 	if len(members) == 0 {
-		return "", false, errors.New("no member is available")
+		return "", errors.New("no member is available")
 	}
-	begin, wasForgetful, forgotten := l.Now(), l.isForgetful, l.forgotten
+	begin := l.Now()
 	status, body, err := l.send(method, members[l.Rand().IntN(len(members))], key, value)
 	l.requests++
 	if err != nil || status != http.StatusOK && (method != http.MethodGet || status != http.StatusNotFound) {
-		return "", false, fmt.Errorf("%s %s: %d %s %v", method, key, status, body, err)
+		return "", fmt.Errorf("%s %s: %d %s %v", method, key, status, body, err)
 	}
 	l.slowest = max(l.slowest, l.Now()-begin)
-	return body, !wasForgetful && l.forgotten == forgotten, nil
+	return body, nil
 }
 
 func (l *load) useKey(key, value string) {
@@ -93,31 +98,33 @@ func (l *load) useKey(key, value string) {
 		return
 	}
 	end := l.writes.Begin(key, value)
-	_, _, err := l.request(method, key, value)
+	_, err := l.request(method, key, value)
 	end(err == nil)
 }
 
 // readKey checks the value of a key. The error means that there is no answer.
 func (l *load) readKey(key string) error {
-	body, isExact, err := l.request(http.MethodGet, key, "")
-	if err := l.writes.Read(key, body); isExact && err != nil {
-		l.t.Errorf("%v: %v", l.Now(), err)
+	body, err := l.request(http.MethodGet, key, "")
+	if wrong := l.writes.Read(key, body); err == nil && wrong != nil {
+		l.t.Errorf("%v: %v", l.Now(), wrong)
 	}
 	return err
 }
 
 func (l *load) useLog(log int, word string) {
+	losses := l.losses[log]
 	if l.Rand().IntN(4) == 0 {
 		_ = l.readLog(log)
-	} else if _, isExact, _ := l.request(http.MethodPost, fmt.Sprint("log", log), word+" "); isExact {
+	} else if _, err := l.request(http.MethodPost, fmt.Sprint("log", log), word+" "); err == nil && l.losses[log] == losses {
 		l.appended[log] = append(l.appended[log], word)
 	}
 }
 
 // readLog checks that a log has each confirmed word, and none twice. The error means that there is no answer.
 func (l *load) readLog(log int) error {
-	confirmed := l.appended[log]
-	body, isExact, err := l.request(http.MethodGet, fmt.Sprint("log", log), "")
+	confirmed, losses := l.appended[log], l.losses[log]
+	body, err := l.request(http.MethodGet, fmt.Sprint("log", log), "")
+	isExact := err == nil && l.losses[log] == losses
 	words := slices.Sorted(strings.FieldsSeq(body))
 	if len(slices.Compact(slices.Clone(words))) < len(words) {
 		l.t.Errorf("%v: log %d has a word twice: %s", l.Now(), log, body)
@@ -131,14 +138,25 @@ func (l *load) readLog(log int) error {
 	return err
 }
 
-// isCalm reports whether all nodes run and agree, and each shard has its copies.
-func (l *load) isCalm() bool {
+// isUnited reports whether all nodes run and agree.
+func (l *load) isUnited() bool {
 	for _, n := range l.Nodes() {
 		if !n.Joined() || n.Paused() || n.View().Len() < len(l.Nodes()) {
 			return false
 		}
 	}
-	return l.Agreed() && l.isSettled()
+	return l.Agreed()
+}
+
+// isCalm also requires that each shard has its copies.
+func (l *load) isCalm() bool { return l.isUnited() && l.isSettled() }
+
+// awaitLong waits for a condition. A member that often fails stays out for minutes.
+func (l *load) awaitLong(condition func() bool) {
+	l.t.Helper()
+	if err := l.Until(condition, 10*time.Minute); err != nil {
+		l.t.Fatal(err)
+	}
 }
 
 // settle ends the load, waits until the cluster is calm, and checks all keys and their copies.
@@ -146,11 +164,7 @@ func (l *load) settle() {
 	l.t.Helper()
 	l.hasEnded = true
 	l.run(defaultTimeout) // a request without an answer has ended then
-	// A member that often fails stays out for minutes.
-	if err := l.Until(func() bool { return l.writers == 0 && l.isCalm() }, 10*time.Minute); err != nil {
-		l.t.Fatal(err)
-	}
-	l.isForgetful = false
+	l.awaitLong(func() bool { return l.writers == 0 && l.isCalm() })
 	var err error
 	l.in(l.client, func() {
 		for _, key := range l.writes.Keys() {
