@@ -87,14 +87,14 @@ func recordedIdentity(t *testing.T, b byte) *identity {
 // proofLines describes how one process addresses another, and proves itself.
 func proofLines(t *testing.T) []string {
 	sender, receiver := recordedIdentity(t, 0x10), recordedIdentity(t, 0x20)
-	keys, err := sender.to(&member{advert: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
+	keys, err := sender.with(&member{advert: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return []string{
 		fmt.Sprintln("method for Sync:", syncMethod+keys.instance),
 		fmt.Sprintln("method for KeyCall:", keyMethod+keys.instance),
-		fmt.Sprintf("token of a call: %x\n", keys.token),
+		fmt.Sprintf("token of a call: %x\n", keys.sent),
 	}
 }
 

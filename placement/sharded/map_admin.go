@@ -38,9 +38,6 @@ type adminMap interface {
 
 // offerToAdmin adds a started map to those of its node. The first map registers the methods.
 func (m *Map[T]) offerToAdmin() error {
-	if m.s.host == nodeapi.NoHost { // a mock has no admin API
-		return nil
-	}
 	fresh := &adminMaps{}
 	all := nodeapi.Register(m.s.host, fresh)
 	all.byName.Store(m.s.config.Placement.Name, adminMap(m))

@@ -98,7 +98,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 	servers{Copies: 2, Routes: handleTexts}.run(t, 2, func(t *testing.T, c *servers) {
 		roles := c.roles("a")
 		to, from := roles[0], roles[1]
-		keys, err := from.service.identity.to(from.service.topology.Load().member(to.ID()))
+		keys, err := from.service.identity.with(from.service.topology.Load().member(to.ID()))
 		c.check(err)
 		requests := func(token []byte) map[string][]byte {
 			call := shardedv1.KeyCall{
@@ -123,7 +123,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 		if w := post("/v1/methods", map[string]any{}); !strings.Contains(w.Body.String(), "texts/append") || strings.Contains(w.Body.String(), methods.PrivatePrefix) {
 			t.Errorf("the methods are %s", w.Body)
 		}
-		for method, request := range requests(keys.token) {
+		for method, request := range requests(keys.sent) {
 			if w := post("/v1/methods", map[string]any{"method": method}); strings.Contains(w.Body.String(), methods.PrivatePrefix) {
 				t.Errorf("the admin API describes %s", w.Body)
 			}
@@ -132,11 +132,11 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 			}
 		}
 		// Another library on the node can call the methods, but lacks the token.
-		for _, token := range [][]byte{nil, make([]byte, secretBytes), keys.token[1:], keys.token} {
+		for _, token := range [][]byte{nil, make([]byte, secretBytes), keys.sent[1:], keys.sent} {
 			for method, request := range requests(token) {
 				answers, err := from.Call(t.Context(), method, request, to.ID())
 				isRefused := errors.As(err, new(*hearsay.HandlerError)) || bytes.Contains(answers[0].Response, []byte(errUnproven.Error()))
-				if isRefused == bytes.Equal(token, keys.token) {
+				if isRefused == bytes.Equal(token, keys.sent) {
 					t.Errorf("%s with the token %x: %q, %v", method, token, answers[0].Response, err)
 				}
 			}

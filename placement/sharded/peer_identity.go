@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
 )
@@ -30,27 +29,18 @@ type identity struct {
 	store uint64
 	// firstNumber is the random start of Service.newNumber.
 	firstNumber uint64
-
-	// mu protects incoming.
-	mu sync.Mutex
-	// incoming caches the keys of the senders that have authenticated themselves, by their public key.
-	incoming map[string]*pairKeys
 }
 
-// pairKeys has the secrets of one direction between two processes.
+// pairKeys has the secrets that this process shares with another one.
 type pairKeys struct {
-	// token is the secret that each call carries.
-	token []byte
-	// instance is the suffix of the receiver's method names, so that a call cannot reach a later process.
+	// sent is the token of each call to that process, and expected the token of its calls.
+	sent, expected []byte
+	// instance is the suffix of its method names, so that a call cannot reach a later process.
 	instance string
 }
 
-const (
-	// secretBytes is the length of a salt and of a token.
-	secretBytes = 16
-	// maxIncoming limits identity.incoming, which has a key for each restart of another member.
-	maxIncoming = 4096
-)
+// secretBytes is the length of a salt and of a token.
+const secretBytes = 16
 
 // newIdentity draws the secrets from the node's random source, which is reproducible in a simulation.
 func newIdentity(node hearsay.AnyNode) (*identity, error) {
@@ -65,7 +55,7 @@ func newIdentity(node hearsay.AnyNode) (*identity, error) {
 	}
 	numbers := seed[32+secretBytes:]
 	return &identity{
-		private: private, publicKey: private.PublicKey().Bytes(), salt: seed[32:][:secretBytes], incoming: map[string]*pairKeys{},
+		private: private, publicKey: private.PublicKey().Bytes(), salt: seed[32:][:secretBytes],
 		store: binary.LittleEndian.Uint64(numbers), firstNumber: binary.LittleEndian.Uint64(numbers[8:]) >> 1,
 	}, nil
 }
@@ -75,10 +65,9 @@ func instanceOf(publicKey []byte) string {
 	return hex.EncodeToString(publicKey[:min(len(publicKey), 8)])
 }
 
-// derive returns the keys of one direction. other is the public key of the remote process. receiver and salt are the public
-// key and the salt of the receiving process, which may be this one.
-func (i *identity) derive(other, receiver, salt []byte) (*pairKeys, error) {
-	public, err := ecdh.X25519().NewPublicKey(other)
+// derive returns the keys for the process with an advert.
+func (i *identity) derive(other *advert) (*pairKeys, error) {
+	public, err := ecdh.X25519().NewPublicKey(other.PublicKey)
 	if err != nil {
 		return nil, err
 	}
@@ -86,19 +75,21 @@ func (i *identity) derive(other, receiver, salt []byte) (*pairKeys, error) {
 	if err != nil {
 		return nil, err
 	}
-	root := macOf(salt, secret, receiver)
-	return &pairKeys{macOf(root, []byte("call"))[:secretBytes], instanceOf(receiver)}, nil
+	tokenFor := func(receiver, salt []byte) []byte {
+		return macOf(macOf(salt, secret, receiver), []byte("call"))[:secretBytes]
+	}
+	return &pairKeys{tokenFor(other.PublicKey, other.Salt), tokenFor(i.publicKey, i.salt), instanceOf(other.PublicKey)}, nil
 }
 
-// to returns the keys for messages to a member. There are none for a member that is too old, so nothing is sent to it.
-func (i *identity) to(m *member) (*pairKeys, error) {
+// with returns the keys for a member. There are none for a member that is too old, so no message goes to it or comes from it.
+func (i *identity) with(m *member) (*pairKeys, error) {
 	if m.isTooOld {
 		return nil, m.refuseAsOld()
 	}
 	if keys := m.process.keys.Load(); keys != nil {
 		return keys, nil
 	}
-	keys, err := i.derive(m.advert.PublicKey, m.advert.PublicKey, m.advert.Salt)
+	keys, err := i.derive(m.advert)
 	if err != nil {
 		return nil, refusef("%s publishes no valid key: %v", m.ID, err)
 	}
@@ -108,24 +99,10 @@ func (i *identity) to(m *member) (*pairKeys, error) {
 
 var errUnproven = errors.New("the sender has not proven that it belongs to this cluster, or addressed a different process")
 
-// checkToken returns an error unless a token comes from the process with a public key. Only keys that pass are cached.
-func (i *identity) checkToken(publicKey, token []byte) error {
-	i.mu.Lock()
-	keys, isKnown := i.incoming[string(publicKey)]
-	i.mu.Unlock()
-	if !isKnown {
-		keys, _ = i.derive(publicKey, i.publicKey, i.salt)
-	}
-	if keys == nil || subtle.ConstantTimeCompare(keys.token, token) != 1 {
+// checkToken returns an error unless a token comes from the other process.
+func (k *pairKeys) checkToken(token []byte) error {
+	if subtle.ConstantTimeCompare(k.expected, token) != 1 {
 		return errUnproven
-	}
-	if !isKnown {
-		i.mu.Lock()
-		defer i.mu.Unlock()
-		if len(i.incoming) >= maxIncoming {
-			clear(i.incoming)
-		}
-		i.incoming[string(publicKey)] = keys
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 // This file recognises the members that are too old to share data with this one: by their release, or because they use the gossip
 // lease of release 0.6, which keeps no in-sync sets, or its replication by HTTPS. Such a member is treated as one that runs, but never answers:
 //
-//   - No message goes to it (identity.to), and none of its messages is accepted (calls.checkCaller). So it has
+//   - No message goes to it, and none of its messages is accepted (identity.with). So it has
 //     no session, and counts as no replica.
 //   - It stays in the placement, whose lease keeps each shard with one leaseholder.
 //   - What it publishes about its replicas still counts, so a leaseholder that lacks that data waits.

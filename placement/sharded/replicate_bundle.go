@@ -10,7 +10,7 @@ import (
 )
 
 // bundler lets the small replication messages of many shards share one call, which costs more than such a message. A message
-// is delayed only while other bundles are in flight. authenticatedPeer.sync uses one bundler for each receiving process.
+// is delayed only while other bundles are in flight. calls.sendSync uses one bundler for each receiving process.
 type bundler struct {
 	mu sync.Mutex
 	// open takes the next messages. It is nil if no message waits.

@@ -174,11 +174,7 @@ func (b *binding) hasDataOfGroup() bool {
 	if b.s.disk != nil && b.note().Lineage != b.groupLineage.Load() {
 		return false
 	}
-	return slices.ContainsFunc(b.s.all, func(sh *shard) bool {
-		sh.mu.Lock()
-		defer sh.mu.Unlock()
-		return sh.Len() > 0
-	})
+	return b.s.countData().entries > 0
 }
 
 func (s *Service) usedShards() shardSet {

@@ -18,7 +18,7 @@ type Config struct {
 	// Node has a monotonic Now.
 	Node hearsay.AnyNode
 	Wall func() time.Time
-	// AskNodes is nodeapi.Host.WallClocks, or nil if the node cannot ask others. Its wall clock is the cluster time then.
+	// AskNodes is nodeapi.Host.WallClocks.
 	AskNodes func(context.Context) (map[string]time.Time, time.Duration)
 	// Retry is the time between two polls while clocks differ, and Refresh while they agree and HasExpiry is true.
 	PollTimeout, Retry, Refresh time.Duration
@@ -46,7 +46,7 @@ type Peer struct {
 // Clock corrects this member's wall clock. It notices a step (a jump) of that by comparing with the monotonic clock.
 type Clock struct {
 	Config
-	// setting has the present correction. It is nil if AskNodes is.
+	// setting has the present correction.
 	setting atomic.Pointer[clockSetting]
 	// isChallenged is true if a member with a deviating clock has polled this member since its own last poll. The median
 	// may have moved.
@@ -102,9 +102,7 @@ func (t Time) HasReached(expires uint64) bool {
 // New returns a clock that has not polled yet.
 func New(config Config) *Clock {
 	c := &Clock{Config: config}
-	if c.AskNodes != nil {
-		c.setting.Store(&clockSetting{lead: c.leadOf(c.Wall())})
-	}
+	c.setting.Store(&clockSetting{lead: c.leadOf(c.Wall())})
 	return c
 }
 
@@ -115,9 +113,6 @@ func (c *Clock) leadOf(wall time.Time) time.Duration {
 // read returns the wall clock, and the setting for it.
 func (c *Clock) read() (time.Time, clockSetting) {
 	wall := c.Wall().Round(0)
-	if c.AskNodes == nil {
-		return wall, clockSetting{isChecked: true}
-	}
 	return wall, c.setting.Load().at(c.leadOf(wall))
 }
 
@@ -140,9 +135,6 @@ func (c *Clock) HasReached(expires uint64) bool {
 
 // Follow notes steps of the wall clock, and starts a poll if one is due.
 func (c *Clock) Follow(ctx context.Context, cluster Cluster) {
-	if c.AskNodes == nil {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, setting := c.read()

@@ -30,8 +30,7 @@ func (q *Request) Encode() transfer.Message {
 	head := shardedv1.RequestHead{
 		Method:        []byte(r.Method),
 		URI:           []byte(uri),
-		ProtoMajor:    uint32(r.ProtoMajor),
-		ProtoMinor:    uint32(r.ProtoMinor),
+		Proto:         []byte(r.Proto),
 		Host:          []byte(r.Host),
 		Header:        encodeHeader(r.Header),
 		Trailer:       encodeHeader(r.Trailer),
@@ -56,29 +55,17 @@ func decodeRequest(m transfer.Message) (*http.Request, requestBody, error) {
 		Method:     string(head.Method),
 		URL:        target,
 		RequestURI: string(head.URI),
-		Proto:      protocolName(head.ProtoMajor, head.ProtoMinor),
-		ProtoMajor: int(head.ProtoMajor),
-		ProtoMinor: int(head.ProtoMinor),
+		Proto:      string(head.Proto),
 		Host:       string(head.Host),
 		RemoteAddr: string(head.RemoteAddress),
 		TLS:        decodeTLS(head.TLS),
 	}
+	r.ProtoMajor, r.ProtoMinor, _ = http.ParseHTTPVersion(r.Proto) // a request that is from no server may have none
 	if r.Header, err = decodeHeader(head.Header); err == nil && head.Trailer != nil {
 		r.Trailer, err = decodeHeader(head.Trailer)
 	}
 	setBody(r, m.Body)
 	return r, requestBody{m.Body, head.IsParsedForm}, err
-}
-
-// protocolName returns Request.Proto, without an allocation for the usual versions.
-func protocolName(major, minor uint32) string {
-	switch [2]uint32{major, minor} {
-	case [2]uint32{1, 1}:
-		return "HTTP/1.1"
-	case [2]uint32{2, 0}:
-		return "HTTP/2.0"
-	}
-	return fmt.Sprintf("HTTP/%d.%d", major, minor)
 }
 
 func (r *response) encode() transfer.Message {

@@ -3,6 +3,7 @@ package keyhttp
 import (
 	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"runtime/debug"
 
@@ -137,14 +138,6 @@ func setBody(r *http.Request, body []byte) {
 	r.TransferEncoding = nil
 	r.Body = http.NoBody
 	if len(body) > 0 {
-		reader := &bodyReader{}
-		reader.Reset(body)
-		r.Body = reader
+		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
 }
-
-// bodyReader is a body in memory. It takes one allocation, where io.NopCloser takes two.
-type bodyReader struct{ bytes.Reader }
-
-// Close implements io.Closer.
-func (*bodyReader) Close() error { return nil }

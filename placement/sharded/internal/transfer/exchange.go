@@ -65,9 +65,8 @@ func messageOf(p *shardedv1.Payload, joined []byte) (Message, error) {
 type Exchanges struct {
 	// MaxMessageBytes never changes.
 	MaxMessageBytes int
-
-	mu   sync.Mutex
-	open map[ID]*exchange
+	// open has an *exchange for each ID.
+	open sync.Map
 }
 
 // exchange is the caller's side of one call.
@@ -86,12 +85,7 @@ type exchange struct {
 
 // Open lets the receiver of a call fetch its request, and push its response, until Close. id.Caller is that receiver.
 func (x *Exchanges) Open(id ID, token []byte, request Message) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.open == nil {
-		x.open = map[ID]*exchange{}
-	}
-	x.open[id] = &exchange{token: token, request: request}
+	x.open.Store(id, &exchange{token: token, request: request})
 }
 
 // Response returns the message for the payload in the answer to a call.
@@ -109,16 +103,12 @@ func (x *Exchanges) Response(id ID, p *shardedv1.Payload) (Message, error) {
 }
 
 // Close ends an exchange, if it is open.
-func (x *Exchanges) Close(id ID) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	delete(x.open, id)
-}
+func (x *Exchanges) Close(id ID) { x.open.Delete(id) }
 
 func (x *Exchanges) find(id ID) *exchange {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.open[id]
+	found, _ := x.open.Load(id)
+	e, _ := found.(*exchange)
+	return e
 }
 
 // HandlePiece is the hearsay.Handler for the calls of a Callback.

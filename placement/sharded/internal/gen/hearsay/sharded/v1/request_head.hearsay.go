@@ -14,9 +14,9 @@ import (
 type RequestHead struct {
 	Method []byte
 	// As the client has sent it, before any middleware.
-	URI           []byte
-	ProtoMajor    uint32
-	ProtoMinor    uint32
+	URI []byte
+	// Such as "HTTP/1.1".
+	Proto         []byte
 	Host          []byte
 	Header        *Header
 	Trailer       *Header
@@ -45,20 +45,12 @@ func (m *RequestHead) GetURI() []byte {
 	return nil
 }
 
-// GetProtoMajor returns ProtoMajor, or the zero value if it is absent or m is nil.
-func (m *RequestHead) GetProtoMajor() uint32 {
+// GetProto returns Proto, or the zero value if it is absent or m is nil.
+func (m *RequestHead) GetProto() []byte {
 	if m != nil {
-		return m.ProtoMajor
+		return m.Proto
 	}
-	return 0
-}
-
-// GetProtoMinor returns ProtoMinor, or the zero value if it is absent or m is nil.
-func (m *RequestHead) GetProtoMinor() uint32 {
-	if m != nil {
-		return m.ProtoMinor
-	}
-	return 0
+	return nil
 }
 
 // GetHost returns Host, or the zero value if it is absent or m is nil.
@@ -131,11 +123,8 @@ func (m *RequestHead) Size() int {
 	if len(m.URI) > 0 {
 		n += 1 + wire.SizeBytes(len(m.URI))
 	}
-	if m.ProtoMajor != 0 {
-		n += 1 + wire.SizeVarint(uint64(m.ProtoMajor))
-	}
-	if m.ProtoMinor != 0 {
-		n += 1 + wire.SizeVarint(uint64(m.ProtoMinor))
+	if len(m.Proto) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Proto))
 	}
 	if len(m.Host) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Host))
@@ -184,56 +173,50 @@ func (m *RequestHead) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.URI...)
 	}
-	if v := uint64(m.ProtoMajor); v != 0 {
-		if v < 0x80 {
-			b = append(b, 0x18, byte(v))
+	if n := len(m.Proto); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x1a, byte(n))
 		} else {
-			b = wire.AppendVarint(append(b, 0x18), v)
+			b = wire.AppendVarint(append(b, 0x1a), uint64(n))
 		}
-	}
-	if v := uint64(m.ProtoMinor); v != 0 {
-		if v < 0x80 {
-			b = append(b, 0x20, byte(v))
-		} else {
-			b = wire.AppendVarint(append(b, 0x20), v)
-		}
+		b = append(b, m.Proto...)
 	}
 	if n := len(m.Host); n > 0 {
 		if n < 0x80 {
-			b = append(b, 0x2a, byte(n))
+			b = append(b, 0x22, byte(n))
 		} else {
-			b = wire.AppendVarint(append(b, 0x2a), uint64(n))
+			b = wire.AppendVarint(append(b, 0x22), uint64(n))
 		}
 		b = append(b, m.Host...)
 	}
 	if m.Header != nil {
-		b = append(b, 0x32, 0)
+		b = append(b, 0x2a, 0)
 		start := len(b)
 		b = m.Header.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if m.Trailer != nil {
-		b = append(b, 0x3a, 0)
+		b = append(b, 0x32, 0)
 		start := len(b)
 		b = m.Trailer.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if n := len(m.RemoteAddress); n > 0 {
 		if n < 0x80 {
-			b = append(b, 0x42, byte(n))
+			b = append(b, 0x3a, byte(n))
 		} else {
-			b = wire.AppendVarint(append(b, 0x42), uint64(n))
+			b = wire.AppendVarint(append(b, 0x3a), uint64(n))
 		}
 		b = append(b, m.RemoteAddress...)
 	}
 	if m.TLS != nil {
-		b = append(b, 0x4a, 0)
+		b = append(b, 0x42, 0)
 		start := len(b)
 		b = m.TLS.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if m.IsParsedForm {
-		b = append(b, 0x50, 1)
+		b = append(b, 0x48, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -301,34 +284,25 @@ func (m *RequestHead) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.URI = m.URI[:0]
 	}
-	// proto_major
-	if i+1 < len(b) && b[i] == 0x18 {
-		v := uint64(b[i+1])
+	// proto
+	if i+1 < len(b) && b[i] == 0x1a {
+		n := int(b[i+1])
 		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
 				return wire.Err(i)
 			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
 		}
-		m.ProtoMajor = uint32(v)
+		s := b[i : i+n]
+		i += n
+		m.Proto = append(m.Proto[:0], s...)
 	} else {
-		m.ProtoMajor = 0
-	}
-	// proto_minor
-	if i+1 < len(b) && b[i] == 0x20 {
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		}
-		m.ProtoMinor = uint32(v)
-	} else {
-		m.ProtoMinor = 0
+		m.Proto = m.Proto[:0]
 	}
 	// host
-	if i+1 < len(b) && b[i] == 0x2a {
+	if i+1 < len(b) && b[i] == 0x22 {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -345,7 +319,7 @@ func (m *RequestHead) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Host = m.Host[:0]
 	}
 	// header
-	if i+1 < len(b) && b[i] == 0x32 {
+	if i+1 < len(b) && b[i] == 0x2a {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -371,7 +345,7 @@ func (m *RequestHead) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Header = nil
 	}
 	// trailer
-	if i+1 < len(b) && b[i] == 0x3a {
+	if i+1 < len(b) && b[i] == 0x32 {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -397,7 +371,7 @@ func (m *RequestHead) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Trailer = nil
 	}
 	// remote_address
-	if i+1 < len(b) && b[i] == 0x42 {
+	if i+1 < len(b) && b[i] == 0x3a {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -414,7 +388,7 @@ func (m *RequestHead) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.RemoteAddress = m.RemoteAddress[:0]
 	}
 	// tls
-	if i+1 < len(b) && b[i] == 0x4a {
+	if i+1 < len(b) && b[i] == 0x42 {
 		n := int(b[i+1])
 		i += 2
 		if n >= 0x80 {
@@ -440,7 +414,7 @@ func (m *RequestHead) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.TLS = nil
 	}
 	// is_parsed_form
-	if i+1 < len(b) && b[i] == 0x50 {
+	if i+1 < len(b) && b[i] == 0x48 {
 		v := uint64(b[i+1])
 		i += 2
 		if v >= 0x80 {
@@ -485,28 +459,21 @@ func (m *RequestHead) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.URI = append(m.URI[:0], s...)
-		case 0x18:
-			// proto_major
-			var v uint64
-			if v, i = wire.Varint(b, i); i < 0 {
+		case 0x1a:
+			// proto
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.ProtoMajor = uint32(v)
-		case 0x20:
-			// proto_minor
-			var v uint64
-			if v, i = wire.Varint(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			m.ProtoMinor = uint32(v)
-		case 0x2a:
+			m.Proto = append(m.Proto[:0], s...)
+		case 0x22:
 			// host
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
 			m.Host = append(m.Host[:0], s...)
-		case 0x32:
+		case 0x2a:
 			// header
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
@@ -532,7 +499,7 @@ func (m *RequestHead) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
-		case 0x3a:
+		case 0x32:
 			// trailer
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
@@ -558,14 +525,14 @@ func (m *RequestHead) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
-		case 0x42:
+		case 0x3a:
 			// remote_address
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
 			m.RemoteAddress = append(m.RemoteAddress[:0], s...)
-		case 0x4a:
+		case 0x42:
 			// tls
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
@@ -591,7 +558,7 @@ func (m *RequestHead) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
-		case 0x50:
+		case 0x48:
 			// is_parsed_form
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
@@ -624,10 +591,7 @@ func (m *RequestHead) Equal(o *RequestHead) bool {
 	if !bytes.Equal(m.URI, o.URI) {
 		return false
 	}
-	if m.ProtoMajor != o.ProtoMajor {
-		return false
-	}
-	if m.ProtoMinor != o.ProtoMinor {
+	if !bytes.Equal(m.Proto, o.Proto) {
 		return false
 	}
 	if !bytes.Equal(m.Host, o.Host) {
@@ -670,8 +634,7 @@ func (m *RequestHead) CopyFrom(o *RequestHead) {
 	var c RequestHead
 	c.Method = slices.Clone(o.Method)
 	c.URI = slices.Clone(o.URI)
-	c.ProtoMajor = o.ProtoMajor
-	c.ProtoMinor = o.ProtoMinor
+	c.Proto = slices.Clone(o.Proto)
 	c.Host = slices.Clone(o.Host)
 	c.Header = o.Header.Clone()
 	c.Trailer = o.Trailer.Clone()
