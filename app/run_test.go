@@ -476,6 +476,8 @@ func TestUnsafeSettingsAreRefusedWithTheirRemedy(t *testing.T) {
 		{"-join 127.0.0.2 -expect 3", "-data-dir data"},
 		{"-join 127.0.0.2 -expect 3 agent.quorum.ephemeral=true", "-data-dir data"},
 		{"-insecure -data-dir data", "-expect 3"},
+		{"-http 0.0.0.0:8080 -data-dir data", "-expect 1"},
+		{"-http [::]:8080 -expect 1", "-data-dir data"},
 		{"-listen :7946 -expect 3 -data-dir data", "-insecure"},
 		{"seeds=host-1 -insecure -listen 127.0.0.1:7946 -expect 3 -data-dir data", "-listen :7946"},
 	} {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -57,6 +58,13 @@ func isOnLoopback(s *config.Settings) bool {
 	return !slices.ContainsFunc(daemon.ListenAddresses(s), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 }
 
+// servesOtherHosts reports whether the address of the HTTP server names an interface beyond loopback. A bare port follows the node.
+func servesOtherHosts(s *config.Settings) bool {
+	host, _, _ := net.SplitHostPort(s.Node.Services[member.HTTPService])
+	ip, _ := netip.ParseAddr(host)
+	return host != "" && host != "localhost" && !ip.IsLoopback()
+}
+
 func setDefaults(c *daemon.Config) {
 	s, own := c.Settings, c.Agent
 	if !isSet(c, "agent.kv") {
@@ -72,7 +80,7 @@ func setDefaults(c *daemon.Config) {
 	if !hasUsualAddress {
 		c.Options.AdminSocket = adminaddr.SocketFor(at)
 	}
-	if hasSeeds(s) || !isOnLoopback(s) {
+	if hasSeeds(s) || !isOnLoopback(s) || servesOtherHosts(s) {
 		return
 	}
 	s.Node.DataDir = cmp.Or(s.Node.DataDir, localDataDir)
@@ -109,7 +117,7 @@ func checkCluster(c *daemon.Config) error {
 	if lacksSize && hasSeeds(s) {
 		problems = append(problems, errors.New(expectKey+" is missing: give all members their usual number, as with -expect 3"))
 	} else if lacksSize {
-		problems = append(problems, errors.New(expectKey+" is missing, which a member on a network needs: "+
+		problems = append(problems, errors.New(expectKey+" is missing, which a member that listens or serves HTTP beyond loopback needs: "+
 			"give -expect 1 if it is the only one, or the usual number of members, as with -expect 3"))
 	}
 	if q.Expect == 1 && hasSeeds(s) {
@@ -118,8 +126,9 @@ func checkCluster(c *daemon.Config) error {
 	}
 	needsDataDir := lacksSize || q.Expect > 0
 	if needsDataDir && s.Node.DataDir == "" {
-		problems = append(problems, errors.New("data_dir is missing, which a member with seeds or on a network needs: give each member "+
-			"a directory that outlasts a restart; one that has run without arguments keeps its data with -data-dir "+localDataDir))
+		problems = append(problems, errors.New("data_dir is missing, which a member needs that has seeds, or listens or serves HTTP "+
+			"beyond loopback: give each member a directory that outlasts a restart; "+
+			"one that has run without arguments keeps its data with -data-dir "+localDataDir))
 	}
 	if seed := daemon.RemoteSeed(s); seed != "" && isOnLoopback(s) {
 		problems = append(problems, fmt.Errorf("the seed %s is on another host, but this member listens only on loopback: give -listen :%d, "+
