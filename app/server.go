@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,8 @@ type server struct {
 	requests member.Requests
 	// cancelRequests ends the contexts of all requests.
 	cancelRequests context.CancelFunc
+	// busy has as its keys the connections with a running request, each a *net.TCPConn.
+	busy sync.Map
 	// ended receives the result of http.Server.Serve.
 	ended chan error
 	// isStopping is true from BeginStop on.
@@ -59,6 +62,8 @@ func newServer(node *hearsay.Node, listener net.Listener, handler http.Handler, 
 		IdleTimeout:       idleTimeout,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelError),
 		BaseContext:       func(net.Listener) context.Context { return base },
+		ConnState:         s.noteState,
+		Protocols:         new(http.Protocols),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if s.isStopping.Load() {
 				w.Header().Set("Connection", "close") // the client's next connection can go to another member
@@ -66,7 +71,17 @@ func newServer(node *hearsay.Node, listener net.Listener, handler http.Handler, 
 			s.requests.Serve(handler, w, r)
 		}),
 	}
+	s.http.Protocols.SetHTTP1(true)
+	s.http.Protocols.SetUnencryptedHTTP2(true)
 	return s
+}
+
+func (s *server) noteState(conn net.Conn, state http.ConnState) {
+	if tcp, isTCP := conn.(*net.TCPConn); isTCP && state == http.StateActive {
+		s.busy.Store(tcp, nil)
+	} else {
+		s.busy.Delete(conn)
+	}
 }
 
 // serve serves until the stop. It calls onFailure if the listener fails.
@@ -84,14 +99,23 @@ func (s *server) BeginStop() { s.isStopping.Store(true) }
 func (s *server) FinishRequests(ctx context.Context) error { return s.http.Shutdown(ctx) }
 
 func (s *server) CancelRequests(ctx context.Context) {
+	s.abort()
+	_ = s.requests.Wait(ctx, s.node) // the others have no client any more
+}
+
+// abort breaks the connections, except hijacked ones, and only then ends the contexts. A handler takes that end for a client that has
+// gone, and just returns, which would send a success or complete a partial body.
+func (s *server) abort() {
+	for conn := range s.busy.Range {
+		_ = conn.(*net.TCPConn).SetLinger(0) // a reset, because in HTTP/1.0 an orderly close completes the body
+	}
+	_ = s.http.Close() // an error of the listener is also that of Serve
 	s.cancelRequests()
-	_ = s.requests.Wait(ctx, s.node) // close ends the connections of the others
 }
 
 // close ends all connections, and returns the failure of the listener, if any.
 func (s *server) close() error {
-	s.cancelRequests()
-	_ = s.http.Close() // an error of the listener is also that of Serve
+	s.abort()
 	err := <-s.ended
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil

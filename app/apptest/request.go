@@ -21,8 +21,8 @@ const sendBuffer = 4096
 var errStreamClosed = errors.New("apptest: the client has closed the stream")
 
 // Do gives a request to the handler of a member, and lets time pass until it has returned. The request comes from outside the
-// cluster, so it also reaches a member that is cut off. If the member is down, has closed its port in a stop, or ends before it has
-// answered, the status is 502, as from a load balancer. Call Do from the test's own goroutine.
+// cluster, so it also reaches a member that is cut off. If the member is down, has closed its port in a stop, or cancels the request or ends
+// before it has answered, the status is 502, as from a load balancer. Call Do from the test's own goroutine.
 //
 // Do returns a stream only when it has ended. To read it meanwhile, use [Cluster.Stream].
 func (c *Cluster) Do(id string, request *http.Request) *httptest.ResponseRecorder {
@@ -63,15 +63,15 @@ func (c *Cluster) Stream(id string, request *http.Request) *http.Response {
 
 // handlerCall is one request in one process of a member.
 type handlerCall struct {
-	// isProcessRunning reports whether that process still runs.
-	isProcessRunning func() bool
+	// isConnected reports whether that process still runs, and its stop has not broken the connection.
+	isConnected func() bool
 	// isBroken is true if the port was closed, or the handler has aborted the connection.
 	isBroken bool
-	// hasReturned is true if the handler has returned while its process ran.
+	// hasReturned is true if the handler has returned while it was connected.
 	hasReturned bool
 }
 
-func (h *handlerCall) isOver() bool { return h.hasReturned || h.isBroken || !h.isProcessRunning() }
+func (h *handlerCall) isOver() bool { return h.hasReturned || h.isBroken || !h.isConnected() }
 
 // serve starts the handler of a member. It begins when time next passes.
 func (c *Cluster) serve(id string, w http.ResponseWriter, request *http.Request) *handlerCall {
@@ -80,7 +80,7 @@ func (c *Cluster) serve(id string, w http.ResponseWriter, request *http.Request)
 	if server == nil {
 		c.t.Fatalf("apptest: %q is no member whose start function has returned a handler; the members are %v", id, c.Nodes())
 	}
-	call := &handlerCall{isProcessRunning: func() bool { return server.node.Running() && c.servers[id] == server }}
+	call := &handlerCall{isConnected: func() bool { return server.node.Running() && c.servers[id] == server && !server.isAborted }}
 	server.node.Go(func() {
 		if server.isClosed {
 			call.isBroken = true
@@ -96,7 +96,7 @@ func (c *Cluster) serve(id string, w http.ResponseWriter, request *http.Request)
 		// As from a real server. A sharded service checks the server's handler.
 		ctx := context.WithValue(request.Context(), http.ServerContextKey, &http.Server{Handler: server})
 		server.ServeHTTP(w, request.WithContext(ctx))
-		call.hasReturned = call.isProcessRunning()
+		call.hasReturned = call.isConnected()
 	})
 	return call
 }
@@ -145,7 +145,7 @@ func (s *stream) Write(data []byte) (int, error) {
 
 // Flush implements http.Flusher.
 func (s *stream) Flush() {
-	if s.call.isProcessRunning() { // deferred functions also run after a crash
+	if s.call.isConnected() { // deferred functions also run after a crash
 		s.send()
 	}
 }

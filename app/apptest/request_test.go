@@ -113,11 +113,18 @@ func TestSimulatedStreamEnds(t *testing.T) {
 
 	body = get(c).Body
 	n.Leave()
-	wantRead(t, body, "goodbye", nil)
-	wantRead(t, body, "", io.EOF)
+	wantRead(t, body, "", io.ErrUnexpectedEOF)
 
 	awaitEnd(t, c, n)
 	if response := get(c); response.StatusCode != http.StatusBadGateway {
 		t.Errorf("a member that is down answers %v", response.Status)
+	}
+}
+
+func TestSimulatedStopConfirmsNoRequestThatItCancels(t *testing.T) {
+	c := simulateHandler(t, func(a *app.App, _ http.ResponseWriter, r *http.Request) { _ = a.WaitSignal(r.Context(), nil) })
+	c.At(c.Now()+time.Second, c.Node("n0").Leave)
+	if status := c.Do("n0", httptest.NewRequest("POST", "/orders", nil)).Code; status != http.StatusBadGateway {
+		t.Errorf("the status is %d", status)
 	}
 }

@@ -19,6 +19,8 @@ type server struct {
 	cancels []*context.CancelFunc
 	// isClosed is true once the stop has closed the port.
 	isClosed bool
+	// isAborted is true once the stop has broken the connections of the running requests.
+	isAborted bool
 }
 
 // ServeHTTP gives a request a context that the stop can end.
@@ -30,6 +32,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.cancels = slices.DeleteFunc(s.cancels, func(other *context.CancelFunc) bool { return other == &cancel })
 	}()
 	s.requests.Serve(s.handler, w, r.WithContext(ctx))
+	if s.isAborted {
+		panic(http.ErrAbortHandler)
+	}
 }
 
 // BeginStop does nothing, because simulated clients keep no connections.
@@ -42,6 +47,7 @@ func (s *server) FinishRequests(ctx context.Context) error {
 }
 
 func (s *server) CancelRequests(ctx context.Context) {
+	s.isAborted = true
 	for _, cancel := range s.cancels {
 		(*cancel)()
 	}

@@ -118,6 +118,7 @@ func TestSimulatedStopKeepsItsDeadlineIfEverythingHangs(t *testing.T) {
 	n, began := c.Node(holder), c.Now()
 	c.At(began+time.Millisecond, n.Leave)
 	c.Do(holder, httptest.NewRequest("GET", "/", nil))
+	awaitEnd(t, c, n)
 	if took := c.Now() - began; took > member.LeaveTimeout || n.Running() || write != nil || holder != n.ID() {
 		t.Errorf("after %v, running is %v, the last step has the result %v, and %s has the job", took, n.Running(), write, holder)
 	}

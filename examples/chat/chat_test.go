@@ -281,3 +281,24 @@ func TestSimulatedInvalidPostsAreRefused(t *testing.T) {
 	c.post("n0", "%FF", "ada", "hello", http.StatusBadRequest)
 	c.post("n0", "lobby", "ada", strings.Repeat("x", maxTextBytes+1), http.StatusBadRequest)
 }
+
+func TestStreamOfAClientThatDoesNotReadEnds(t *testing.T) {
+	testenv.Slow(t)
+	ended := make(chan struct{})
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		defer close(ended)
+		for writeEvents(w, []pb.Line{{Text: strings.Repeat("x", 1<<16)}}) == nil {
+		}
+	}))
+	defer web.Close()
+	response, err := web.Client().Get(web.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	select {
+	case <-ended:
+	case <-time.After(time.Minute):
+		t.Error("the handler still writes")
+	}
+}

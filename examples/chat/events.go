@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	pb "github.com/hearsay-gossip/hearsay/examples/chat/gen"
@@ -33,6 +34,10 @@ func streamEvents(node hearsay.AnyNode, w http.ResponseWriter, r *http.Request, 
 
 // writeEvents sends each line as an event. Without lines it sends a comment, which keeps proxies from closing an idle stream.
 func writeEvents(w http.ResponseWriter, lines []pb.Line) error {
+	// No context interrupts a write, so only a deadline ends the stream of a client that does not read.
+	stream := http.NewResponseController(w)
+	_ = stream.SetWriteDeadline(time.Now().Add(3 * time.Second)) // if the connection has failed, so does Flush
+	defer func() { _ = stream.SetWriteDeadline(time.Time{}) }()
 	if len(lines) == 0 {
 		fmt.Fprint(w, ":\n\n")
 	}
@@ -43,5 +48,5 @@ func writeEvents(w http.ResponseWriter, lines []pb.Line) error {
 		}
 		fmt.Fprintf(w, "id: %d\ndata: %s\n\n", line.Number, data)
 	}
-	return http.NewResponseController(w).Flush()
+	return stream.Flush()
 }

@@ -74,7 +74,7 @@ type Server interface {
 	BeginStop()
 	// FinishRequests refuses further requests, and waits for the running ones. It fails if ctx ends first.
 	FinishRequests(ctx context.Context) error
-	// CancelRequests ends the contexts of all requests, and waits for their handlers until ctx ends.
+	// CancelRequests lets the running requests fail at their clients, ends their contexts, and waits for their handlers until ctx ends.
 	CancelRequests(ctx context.Context)
 }
 
