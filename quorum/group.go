@@ -132,7 +132,7 @@ func start(node hearsay.AnyNode, config Config, interval time.Duration) (*Group,
 		interval:   interval,
 		largeAbove: largeGroup,
 		holdings:   newHoldings(),
-		waits:      waits{parked: map[string][]*wait{}},
+		waits:      waits{parked: map[string][]*wait{}, turns: map[string][]*tenure{}},
 	}
 	g.handle = locks.NewHandle(service{g})
 	g.adverts = advertIndex{

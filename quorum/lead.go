@@ -43,7 +43,7 @@ const (
 )
 
 // Lead waits until this member is the one leader for a name, and then runs a function. The leader stays when other members join.
-// Several calls with one name take turns, also within a process. A name has 1 to 128 bytes.
+// Several calls with one name take turns, and those within a process in the order of their calls. A name has 1 to 128 bytes.
 //
 // The function must stop when its context ends: with ctx, with the lease, or at Drain or Leave. Its Err reads the clock, so it is
 // also right just after a pause, while Done and derived contexts follow a moment later. A process can still be paused between a check
@@ -92,6 +92,7 @@ func (g *Group) leadOnce(
 	}
 	t.Context, t.cancel = context.WithCancelCause(ctx)
 	defer t.cancel(nil)
+	g.do(t.enqueue)
 	defer g.do(t.end)
 	if options.Try {
 		err = t.try()

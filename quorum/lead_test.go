@@ -166,3 +166,33 @@ func TestManyShortLocksCostLittleAndStarveNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestCallsOfOneProcessTakeTurnsInOrder(t *testing.T) {
+	for _, ttl := range []time.Duration{0, time.Minute} {
+		scenario(t, setup{nodes: 3}, func(w *world) {
+			p, order := w.running()[0], ""
+			lead := func(ctx context.Context, caller string) error {
+				return p.LeadWith(ctx, "ledger", LeadOptions{TTL: ttl}, func(ctx context.Context, _ uint64) error {
+					order += caller
+					p.sleep(ctx, 200*time.Millisecond)
+					return nil
+				})
+			}
+			p.node.Go(func() {
+				for len(order) < 5 {
+					w.must(lead(context.Background(), "w"))
+				}
+			})
+			w.until("the first batch", func() bool { return order != "" }, 10*time.Second)
+			p.node.Go(func() { _ = lead(p.node.Context(50*time.Millisecond), "impatient") })
+			for _, caller := range []string{"a", "b"} {
+				w.run(time.Millisecond)
+				p.node.Go(func() { w.must(lead(context.Background(), caller)) })
+			}
+			w.run(10 * time.Second)
+			if _, hasQueue := p.waits.turns[leadPrefix+"ledger"]; order != "wabww" || hasQueue {
+				w.t.Errorf("with the TTL %v, the order is %q; the name still has a queue: %t", ttl, order, hasQueue)
+			}
+		})
+	}
+}

@@ -22,8 +22,8 @@ type tenure struct {
 	name string
 	// ttl is the length of the lock's own lease, or 0 if the lock shares the lease of the process.
 	ttl time.Duration
-	// set is nil until the tenure has opened the name. Only one set with a name can be open, so other calls in this process
-	// wait. Without a TTL, the lock is slot 0 of the set.
+	// set is nil until the tenure has opened the name. Only one set with a name can be open, so the calls in this process
+	// take turns. Without a TTL, the lock is slot 0 of the set.
 	set *lockSet
 	// long is the session that has the lock if there is a TTL (ttl_session.go), and otherwise nil.
 	long *longSession
@@ -109,9 +109,9 @@ func (t *tenure) nextStep() func() error {
 	switch {
 	case g.departure.hasStopBegun:
 		return func() error { return ErrDraining }
-	case t.set == nil && g.holdings.sets[t.name] == nil:
+	case t.set == nil && g.waits.turns[t.name][0] == t:
 		return t.open
-	case t.set == nil: // another call in this process has the name open
+	case t.set == nil: // an earlier call in this process has the turn
 		return nil
 	case t.granted() != 0:
 		return t.begin
@@ -165,8 +165,16 @@ func (t *tenure) begin() error {
 	return nil
 }
 
-// end releases the lock, or stops asking for it.
+// enqueue puts the tenure behind the earlier calls of this process with its name.
+func (t *tenure) enqueue() { t.g.waits.turns[t.name] = append(t.g.waits.turns[t.name], t) }
+
+// end releases the lock, or stops asking for it, and lets the next call have its turn.
 func (t *tenure) end() {
+	waits := &t.g.waits
+	if waits.turns[t.name] = without(waits.turns[t.name], t); len(waits.turns[t.name]) == 0 {
+		delete(waits.turns, t.name)
+	}
+	waits.unpark(t.name)
 	t.releaseSession()
 	if t.set != nil {
 		delete(t.g.holdings.tenures, t.name)

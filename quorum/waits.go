@@ -13,6 +13,8 @@ type waits struct {
 	active []*wait
 	// parked has the others, by the name of their lock. No entry is empty.
 	parked map[string][]*wait
+	// turns has the tenures of each name, in the order of their calls. Only the first may open the name. No entry is empty.
+	turns map[string][]*tenure
 }
 
 // wait is one blocked caller.
