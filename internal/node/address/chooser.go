@@ -39,8 +39,10 @@ type Chooser struct {
 	chosen   []choice
 	// endpoints has the chosen addresses for other goroutines.
 	endpoints atomic.Pointer[[]membership.Endpoint]
-	// seeds are targets for the first choice, until there is a peer.
+	// seeds say on which network the operator wants the node. Their routes come before that of any peer.
 	seeds []netip.AddrPort
+	// haveSeedsMoved is true from a change of that network until the next Step.
+	haveSeedsMoved bool
 	// last is the argument of the last Step that looked at the host. The next look is due at lookAt.
 	last   membership.Reach
 	lookAt membership.Instant
@@ -75,6 +77,20 @@ func (c *Chooser) choose(i int, address netip.AddrPort) {
 	c.endpoints.Store(&endpoints)
 }
 
+// SetSeeds replaces the seeds, as when their names resolve after the start. If they are all on another network, so is the node.
+func (c *Chooser) SetSeeds(seeds []netip.AddrPort) {
+	if len(seeds) == 0 || slices.Equal(seeds, c.seeds) || !slices.ContainsFunc(c.networks, Network.IsGuess) {
+		return
+	}
+	before, _ := c.routesTo(firstTargets(c.seeds))
+	after, _ := c.routesTo(firstTargets(seeds))
+	isKept := slices.ContainsFunc(after, func(source netip.Addr) bool { return slices.Contains(before, source) })
+	c.seeds = seeds
+	if len(before) > 0 && len(after) > 0 && !isKept {
+		c.haveSeedsMoved = true
+	}
+}
+
 // Endpoints returns the chosen addresses, which the caller must not change. It is safe for concurrent use.
 func (c *Chooser) Endpoints() []membership.Endpoint { return *c.endpoints.Load() }
 
@@ -92,7 +108,7 @@ func (c *Chooser) Observed(r membership.Reach) netip.AddrPort {
 // network. Otherwise it returns the zero value.
 func (c *Chooser) OtherSource(targets []netip.AddrPort) netip.Addr {
 	advertised := c.chosen[0].Addr()
-	for _, target := range targets[:min(len(targets), maxRoutes)] {
+	for _, target := range firstTargets(targets) {
 		source := c.networks[0].Bound.Addr()
 		if source.IsUnspecified() {
 			source, _ = c.host.Route(target) // without a route, nothing leaves
@@ -106,8 +122,8 @@ func (c *Chooser) OtherSource(targets []netip.AddrPort) netip.Addr {
 	return netip.Addr{}
 }
 
-// maxRoutes is the number of targets that OtherSource looks at.
-const maxRoutes = 8
+// firstTargets limits the routes that a running node looks up.
+func firstTargets(targets []netip.AddrPort) []netip.AddrPort { return targets[:min(len(targets), 8)] }
 
 // Stuck reports that no member reaches the node at its addresses, and that the Chooser has no other.
 // Only a change of the configuration or of the network helps.
@@ -119,7 +135,7 @@ func (c *Chooser) Step(now membership.Instant, r membership.Reach) (hasChanged b
 		c.failed, c.isStuck = nil, false
 	}
 	isNew := r.Unreached != c.last.Unreached || r.Observed != c.last.Observed || isRemote(r.Peer) && !isRemote(c.last.Peer)
-	if !isNew && now < c.lookAt {
+	if !isNew && !c.haveSeedsMoved && now < c.lookAt {
 		return false
 	}
 	c.last, c.lookAt = r, now.Add(lookInterval)
@@ -142,17 +158,18 @@ func (c *Chooser) Step(now membership.Instant, r membership.Reach) (hasChanged b
 		}
 	}
 	c.isStuck = r.Unreached && !hasChanged
+	c.haveSeedsMoved = false
 	return hasChanged
 }
 
 // isDoubtful reports whether the address of a network may have to change. An address at which a
-// member has reached the node stays, unless the host has lost it, or only the host itself can use it.
+// member has reached the node stays, unless the host has lost it, only the host itself can use it, or the seeds have moved.
 func (c *Chooser) isDoubtful(i int, r membership.Reach) bool {
 	chosen := c.chosen[i]
 	switch {
 	case !c.networks[i].IsGuess():
 		return false
-	case r.Unreached, !r.Reached && isRemote(r.Peer):
+	case c.haveSeedsMoved, r.Unreached, !r.Reached && isRemote(r.Peer):
 		return true
 	case chosen.Addr().IsLoopback():
 		return !r.Reached || isRemote(r.Peer)
@@ -210,15 +227,23 @@ func (c *Chooser) candidates(i int, r membership.Reach) []netip.AddrPort {
 	return found
 }
 
-// sources returns the addresses from which this host reaches the peer, or the seeds before there is
-// one. A loopback address is one of them only if all targets are meant for nodes on one host. A host
-// often has its own name among the seeds, and an address such as 127.0.1.1 for it in /etc/hosts.
-func (c *Chooser) sources(peer netip.AddrPort) (remote []netip.Addr) {
+// sources returns the addresses from which this host reaches the seeds, and then the peer. A loopback address is one of them
+// only if all targets are meant for nodes on one host. A host often has its own name among the seeds, and an address such as
+// 127.0.1.1 for it in /etc/hosts.
+func (c *Chooser) sources(peer netip.AddrPort) []netip.Addr {
 	targets := c.seeds
 	if isRemote(peer) {
-		targets = []netip.AddrPort{peer}
+		targets = append(slices.Clone(firstTargets(c.seeds)), peer)
 	}
-	var local []netip.Addr
+	remote, local := c.routesTo(targets)
+	if len(remote) == 0 && len(local) == len(targets) {
+		return local
+	}
+	return remote
+}
+
+// routesTo returns the addresses from which this host reaches the targets on other hosts, and those on localhost.
+func (c *Chooser) routesTo(targets []netip.AddrPort) (remote, local []netip.Addr) {
 	for _, target := range targets {
 		source, err := c.host.Route(target)
 		switch {
@@ -229,10 +254,7 @@ func (c *Chooser) sources(peer netip.AddrPort) (remote []netip.Addr) {
 			local = append(local, source)
 		}
 	}
-	if len(remote) == 0 && len(local) == len(targets) {
-		return local
-	}
-	return remote
+	return remote, local
 }
 
 func isLocalhost(ip netip.Addr) bool {

@@ -135,6 +135,37 @@ func TestFirstNodeLearnsItsNetworkFromTheFirstMember(t *testing.T) {
 	l.expect("192.168.56.1:7000", "192.168.56.1:7000", false)
 }
 
+func twoNetworks() *fakeHost {
+	return &fakeHost{map[string]string{"198.51.100.9": "198.51.100.1", "10.7.0.9": "10.7.0.1"}, []string{"198.51.100.1", "10.7.0.1"}}
+}
+
+// The other members still send to the public address of the node's last process.
+func TestSeedsOutrankThePeerThatWasHeard(t *testing.T) {
+	l := newLab(t, twoNetworks(), everywhere, "10.7.0.9:7")
+	l.reach.Peer = at("198.51.100.9:7")
+	if l.expect("10.7.0.1:7000", "10.7.0.1:7000", false); l.changes > 0 {
+		t.Errorf("%d changes", l.changes)
+	}
+	l.expect("198.51.100.1:7000", "198.51.100.1:7000", false) // nobody reaches the private one any more
+}
+
+// A restarted node does not wait for names, and begins with the routes to its saved members.
+func TestNodeFollowsSeedsThatResolveToAnotherNetwork(t *testing.T) {
+	l := newLab(t, twoNetworks(), everywhere, "198.51.100.9:7")
+	l.reach.Peer = at("198.51.100.9:7")
+	l.expect("198.51.100.1:7000", "198.51.100.1:7000", false)
+	l.SetSeeds(parse("10.7.0.9:7", "198.51.100.9:7"))
+	if l.Step(l.now+1, l.reach) {
+		t.Error("the address has changed, although a seed is on its network")
+	}
+	l = newLab(t, twoNetworks(), everywhere, "198.51.100.9:7")
+	l.reach = membership.Reach{Peer: at("198.51.100.9:7"), Reached: true}
+	l.SetSeeds(parse("10.7.0.9:7"))
+	if !l.Step(l.now+1, l.reach) || l.Endpoints()[0].Address != at("10.7.0.1:7000") {
+		t.Errorf("the node advertises %v", l.Endpoints())
+	}
+}
+
 func TestNewAddressOfTheHostIsAdvertised(t *testing.T) {
 	l := newLab(t, &fakeHost{map[string]string{"10.0.0.9": "10.0.0.1"}, []string{"10.0.0.1"}}, everywhere, "10.0.0.9:7")
 	l.reach.Peer = at("10.0.0.9:7")

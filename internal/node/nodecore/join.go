@@ -48,6 +48,9 @@ func (m *Machine) SetSeeds(now membership.Instant, addresses []netip.AddrPort) e
 func (m *Machine) UpdateSeeds(now membership.Instant, seeds Seeds) error {
 	j, c := &m.joining, m.Coordinator
 	j.seeds = seeds
+	if m.Addresses != nil {
+		m.Addresses.SetSeeds(seeds.Addresses)
+	}
 	switch {
 	case j.isStartingAlone: // StartCluster passes them on when it is done
 	case seeds.AreUnknown:
