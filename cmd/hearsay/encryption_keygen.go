@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -55,6 +56,9 @@ the named key must be the primary key instead: that is safe to retry, and can ro
 func createKey(stdout io.Writer, file string) error {
 	key := udp.NewKey()
 	if file == "" {
+		if err := makePrivate(stdout); err != nil {
+			return fmt.Errorf("cannot keep other users from reading the output: %w: give -file instead", err)
+		}
 		_, err := fmt.Fprintln(stdout, key.Text())
 		return err
 	}
@@ -68,6 +72,19 @@ func createKey(stdout io.Writer, file string) error {
 	}
 	_, err := fmt.Fprintf(stdout, "wrote %s with %v; copy it to every node and start \"hearsay agent -key %[1]s\", or set udp.key_file\n", file, key)
 	return err
+}
+
+// makePrivate takes the access of other users away from a file to which a shell has redirected the output.
+func makePrivate(stdout io.Writer) error {
+	file, isFile := stdout.(*os.File)
+	if !isFile || runtime.GOOS == "windows" { // there, the folder decides
+		return nil
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o077 == 0 {
+		return err
+	}
+	return file.Chmod(info.Mode().Perm() &^ 0o077)
 }
 
 // rotationCommand returns the command for one step of a rotation. step is nil if the command only

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +20,23 @@ func TestKeygenPrintsKey(t *testing.T) {
 	}
 	if key, err := udp.ParseKey(second); err != nil || key.Text()+"\n" != second {
 		t.Errorf("%q is not a key: %v", second, err)
+	}
+}
+
+func TestKeygenMakesARedirectedFilePrivate(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("files have no modes")
+	}
+	name := filepath.Join(t.TempDir(), "keys")
+	file, err := os.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(file.Chmod(0o644), createKey(file, ""), file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(name); err != nil || info.Mode().Perm() != 0o600 || len(readKeys(t, name)) != 1 {
+		t.Errorf("the file is %v, %v", info, err)
 	}
 }
 
