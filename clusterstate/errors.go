@@ -14,8 +14,8 @@ import (
 var (
 	// ErrNotLoaded means that the member has not received the cluster's state yet. See [Store.WaitLoaded].
 	ErrNotLoaded = errors.New("the cluster state is not loaded yet")
-	// ErrTooLarge means that a key exceeds 256 bytes, an entry reaches 64 KiB, or an update exceeds 1 MiB. An entry
-	// consists of its key, its value and about 30 bytes of overhead.
+	// ErrTooLarge means that a key exceeds 256 bytes, an entry reaches 64 KiB, an update exceeds 1 MiB, or a counter
+	// would overflow. An entry consists of its key, its value and about 30 bytes of overhead.
 	ErrTooLarge = ledger.ErrTooLarge
 	// ErrFull means that the write would exceed Config.Memory. Deletes still succeed.
 	ErrFull = ledger.ErrFull

@@ -142,7 +142,7 @@ func NewCounters[K mapKey](b *Binding, f Field[int64]) *Counters[K] {
 	return &Counters[K]{newMapField[K](b, f, counterField)}
 }
 
-// Get returns the sum of a key, or 0. It wraps around as an int64 does.
+// Get returns the sum of a key, or 0.
 func (c *Counters[K]) Get(key K) int64 {
 	sum, _ := c.field.lookUp(key)
 	return sum
@@ -155,6 +155,7 @@ func (c *Counters[K]) Has(key K) bool {
 }
 
 // Add adds an amount, which may be negative. The key then exists until it is removed, even if its sum is 0.
+// The error matches ErrTooLarge if the sum would not fit an int64. Only concurrent additions can make it wrap around.
 func (c *Counters[K]) Add(key K, amount int64) error {
 	encoded, err := c.field.encodeValidKey(key)
 	if err != nil {

@@ -180,7 +180,12 @@ func (f *field[V]) remove(key string) error {
 	return f.write(step{Op: ledger.Op{Kind: ledger.Remove, Key: key}})
 }
 
+// add refuses an amount with which the sum that this member sees would wrap around.
 func (f *field[V]) add(key string, amount int64) error {
+	value, _ := f.get(key, anyKey)
+	if sum, _ := any(value).(int64); (sum+amount > sum) != (amount > 0) {
+		return f.refuse("sum", ErrTooLarge, fmt.Errorf("%d plus %d does not fit 64 bits: remove the counter to reset it", sum, amount))
+	}
 	return f.write(step{Op: ledger.Op{Kind: ledger.Add, Key: key, Amount: amount, Shape: f.shape.encode(nil)}})
 }
 
@@ -189,7 +194,7 @@ func (f *field[V]) write(s step) error {
 	return f.binding.write(s)
 }
 
-// refuse returns the error for a write, and fails the enclosing Update. what is "key" or "value", and kind is the exported
+// refuse returns the error for a write, and fails the enclosing Update. what is "key", "value" or "sum", and kind is the exported
 // error to match.
 func (f *field[V]) refuse(what string, kind, cause error) error {
 	err := fmt.Errorf("clusterstate: %s.%s: the %s is %w: %w", f.binding.name, f.Name, what, kind, errortext.Cause(cause))

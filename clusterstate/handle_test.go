@@ -1,6 +1,7 @@
 package clusterstate
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -261,5 +262,24 @@ func BenchmarkGet(b *testing.B) {
 		run("bool", func(key string) bool { v, _ := flags.Get(key); return v })
 		run("string", func(key string) bool { v, _ := texts.Get(key); return v != "" })
 		run("counter", func(key string) bool { return counters.Get(key) != 0 })
+	}
+}
+
+func TestCounterRefusesToWrapAround(t *testing.T) {
+	for _, step := range []int64{1, -1} {
+		limit := int64(math.MaxInt64)
+		if step < 0 {
+			limit = math.MinInt64
+		}
+		c := NewCounter(newBinding(fixedTime), Field[int64]{Number: 1})
+		if err := errors.Join(c.Add(limit-step), c.Add(step), c.Add(0)); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Add(step); !errors.Is(err, ErrTooLarge) || c.Get() != limit {
+			t.Errorf("after adding %d, the error is %v, and the sum %d", step, err, c.Get())
+		}
+		if err := c.Add(-step); err != nil {
+			t.Error(err)
+		}
 	}
 }
