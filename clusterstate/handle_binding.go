@@ -84,8 +84,8 @@ func (b *Binding) refuse(err error) error {
 	return err
 }
 
-// commit applies steps atomically. Whether MERGE_MAX or MERGE_MIN ignores a step is decided here, under the store's lock,
-// by the latest entries and the preceding steps.
+// commit applies steps atomically. Whether MERGE_MAX or MERGE_MIN ignores a step, or a sum overflows, is decided here, under
+// the store's lock, by the latest entries and the preceding steps.
 func (b *Binding) commit(steps ...step) error {
 	return b.store.write(func(snapshot *ledger.Snapshot) ([]ledger.Op, error) {
 		ops := make([]ledger.Op, 0, len(steps))
@@ -94,6 +94,11 @@ func (b *Binding) commit(steps ...step) error {
 			s := &steps[i]
 			if s.isIgnored != nil && s.isIgnored(d.lookUp(s.fieldKey())) {
 				continue
+			}
+			if s.check != nil {
+				if err := s.check(d.lookUp(s.fieldKey())); err != nil {
+					return nil, err
+				}
 			}
 			ops = append(ops, s.Op)
 			if i+1 < len(steps) { // only later steps read the draft
@@ -153,6 +158,8 @@ type step struct {
 	// isIgnored reports whether the key's present value, given as the results of lookUp, beats the new value. It is nil
 	// except for a Set under MERGE_MAX or MERGE_MIN.
 	isIgnored func([]ledger.Slot, *effect) bool
+	// check returns an error if the step does not fit the key's present value. It is nil except for an Add.
+	check func([]ledger.Slot, *effect) error
 }
 
 func (s *step) fieldKey() fieldKey { return fieldKey{s.Field, s.Key} }

@@ -182,11 +182,17 @@ func (f *field[V]) remove(key string) error {
 
 // add refuses an amount with which the sum that this member sees would wrap around.
 func (f *field[V]) add(key string, amount int64) error {
-	value, _ := f.get(key, anyKey)
-	if sum, _ := any(value).(int64); (sum+amount > sum) != (amount > 0) {
-		return f.refuse("sum", ErrTooLarge, fmt.Errorf("%d plus %d does not fit 64 bits: remove the counter to reset it", sum, amount))
+	s := step{Op: ledger.Op{Kind: ledger.Add, Key: key, Amount: amount, Shape: f.shape.encode(nil)}}
+	s.check = func(slots []ledger.Slot, pending *effect) error {
+		now := f.clock()
+		value, _ := f.read(slots, pending, &now)
+		if sum, _ := any(value).(int64); (sum+amount > sum) != (amount > 0) {
+			return fmt.Errorf("clusterstate: %s.%s: the sum is %w: %d plus %d does not fit 64 bits: remove the counter to reset it",
+				f.binding.name, f.Name, ErrTooLarge, sum, amount)
+		}
+		return nil
 	}
-	return f.write(step{Op: ledger.Op{Kind: ledger.Add, Key: key, Amount: amount, Shape: f.shape.encode(nil)}})
+	return f.write(s)
 }
 
 func (f *field[V]) write(s step) error {
@@ -194,7 +200,7 @@ func (f *field[V]) write(s step) error {
 	return f.binding.write(s)
 }
 
-// refuse returns the error for a write, and fails the enclosing Update. what is "key", "value" or "sum", and kind is the exported
+// refuse returns the error for a write, and fails the enclosing Update. what is "key" or "value", and kind is the exported
 // error to match.
 func (f *field[V]) refuse(what string, kind, cause error) error {
 	err := fmt.Errorf("clusterstate: %s.%s: the %s is %w: %w", f.binding.name, f.Name, what, kind, errortext.Cause(cause))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -122,8 +123,7 @@ func (h *history) step() (err error) {
 	case h.isSum():
 		w.sum = randomNumber(h.random)
 		note("Add %d to key %d", w.sum, key)
-		err = errorOf(h.call(m, "Add", key, reflect.ValueOf(w.sum)))
-		m.model[w] = false
+		err = h.add(m, w, present)
 	case choice == 6 && len(present) > 0:
 		note("Set key %d to the result of Get", key)
 		w.value = present[0].value
@@ -151,6 +151,23 @@ func (h *history) set(m *member, w *write, value reflect.Value) error {
 	}
 	if !errors.Is(err, clusterstate.ErrTooLarge) {
 		return fmt.Errorf("a value above max_bytes has the error %v", err)
+	}
+	return nil
+}
+
+// add is set for a counter with some present additions. One that takes their sum beyond an int64 must be refused.
+func (h *history) add(m *member, w *write, present []*write) error {
+	var sum int64
+	for _, other := range present {
+		sum += other.sum
+	}
+	err := errorOf(h.call(m, "Add", w.key, reflect.ValueOf(w.sum)))
+	if new(big.Int).Add(big.NewInt(sum), big.NewInt(w.sum)).IsInt64() {
+		m.model[w] = false
+		return err
+	}
+	if !errors.Is(err, clusterstate.ErrTooLarge) {
+		return fmt.Errorf("an addition that overflows has the error %v", err)
 	}
 	return nil
 }
