@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
@@ -74,6 +75,7 @@ func TestStopFinishesARequestOverHTTP2(t *testing.T) {
 
 // Proxies such as nginx speak HTTP/1.0, where only a reset tells a partial body from a whole one.
 func TestAbortedBodyOfHTTP10IsAnError(t *testing.T) {
+	testenv.Kernel(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	s := newServer(nil, listener, http.HandlerFunc(exportSlowly), slog.New(slog.DiscardHandler))

@@ -171,7 +171,8 @@ func (t *tenure) enqueue() { t.g.waits.turns[t.name] = append(t.g.waits.turns[t.
 // end releases the lock, or stops asking for it, and lets the next call have its turn.
 func (t *tenure) end() {
 	waits := &t.g.waits
-	if waits.turns[t.name] = without(waits.turns[t.name], t); len(waits.turns[t.name]) == 0 {
+	waits.turns[t.name] = without(waits.turns[t.name], t)
+	if len(waits.turns[t.name]) == 0 {
 		delete(waits.turns, t.name)
 	}
 	waits.unpark(t.name)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -25,7 +26,7 @@ func TestKeygenPrintsKey(t *testing.T) {
 
 func TestKeygenMakesARedirectedFilePrivate(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("files have no modes")
+		testenv.NotApplicable(t, "files have no modes")
 	}
 	name := filepath.Join(t.TempDir(), "keys")
 	file, err := os.Create(name)

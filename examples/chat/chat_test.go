@@ -283,12 +283,13 @@ func TestSimulatedInvalidPostsAreRefused(t *testing.T) {
 }
 
 func TestStreamOfAClientThatDoesNotReadEnds(t *testing.T) {
+	testenv.Kernel(t)
 	testenv.Slow(t)
-	ended := make(chan struct{})
+	ended := make(chan struct{}, 1)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		defer close(ended)
 		for writeEvents(w, []pb.Line{{Text: strings.Repeat("x", 1<<16)}}) == nil {
 		}
+		ended <- struct{}{}
 	}))
 	defer web.Close()
 	response, err := web.Client().Get(web.URL)
@@ -296,9 +297,5 @@ func TestStreamOfAClientThatDoesNotReadEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	select {
-	case <-ended:
-	case <-time.After(time.Minute):
-		t.Error("the handler still writes")
-	}
+	testenv.Receive(t, "the end of the handler", ended)
 }
