@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270106085617-992746dbdcbe
+	github.com/hearsay-gossip/hearsay v0.0.0-20270108090740-355ee364cec2
 	google.golang.org/grpc v1.86.0
 )
 
