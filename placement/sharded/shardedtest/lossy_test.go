@@ -12,7 +12,6 @@ import (
 var lossySeeds = flag.Uint64("lossy-seeds", 4, "the number of seeds of TestLossyHolderLosesNoConfirmedWrite")
 
 // A member with a lossy link steps out without a verdict. That is a single failure, so it excuses nothing.
-// The service is no cache, because a cache goes on without a lossy leaseholder even if that has the only replica in sync.
 func TestLossyHolderLosesNoConfirmedWrite(t *testing.T) {
 	testenv.Long(t)
 	losses := []shardedtest.Loss{{In: 0.65}, {Out: 0.65}, {In: 0.5, Out: 0.5}, {In: 0.8}, {Out: 0.8}}
@@ -20,7 +19,7 @@ func TestLossyHolderLosesNoConfirmedWrite(t *testing.T) {
 	allStepOuts := 0
 	for i := range *lossySeeds {
 		seed := testenv.Seed(i)
-		options := shardedtest.Options{Seed: seed, Copies: 2 + int(seed%2), Start: keepingData(seed)}
+		options := shardedtest.Options{Seed: seed, Copies: 2 + int(seed%2), Start: variantOf(seed).start}
 		first := int(seed % uint64(len(losses)-1))
 		s, stepOuts, err := shardedtest.RunLossy(options, 2*time.Minute, losses[first:first+2]...)
 		if err != nil || s.Excused > 0 {

@@ -39,7 +39,10 @@ var profiles = []profile{
 		}}
 	}},
 	{"fewer-copies", func(seed uint64) shardedtest.Options {
-		return shardedtest.Options{Seed: seed, Copies: 1 + int(seed/4%2), Start: keepingData(seed)}
+		return shardedtest.Options{Seed: seed, Copies: 1 + int(seed/4%2), Start: func(m *shardedtest.Member) (shardedtest.Client, error) {
+			m.Config.Cache = false
+			return variantOf(seed).start(m)
+		}}
 	}},
 	{"cache", func(seed uint64) shardedtest.Options {
 		return shardedtest.Options{Seed: seed, Start: func(m *shardedtest.Member) (shardedtest.Client, error) {
@@ -47,14 +50,6 @@ var profiles = []profile{
 			return variant{isTyped: variantOf(seed).isTyped}.start(m)
 		}}
 	}},
-}
-
-// keepingData starts the variant of a seed as a service that is no cache.
-func keepingData(seed uint64) func(*shardedtest.Member) (shardedtest.Client, error) {
-	return func(m *shardedtest.Member) (shardedtest.Client, error) {
-		m.Config.Cache = false
-		return variantOf(seed).start(m)
-	}
 }
 
 // checkSeeds runs some seeds with each profile.
