@@ -15,6 +15,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -174,6 +175,48 @@ func TestRealNodesHoldShards(t *testing.T) {
 		members[0].Close()
 		if all[0].Holds([]byte("key")) || all[0].Fence(0) > 0 {
 			t.Error("a node holds shards after its end")
+		}
+	})
+}
+
+// watchedTransport calls onClose when its node has stopped, and before the node's libraries hear of that.
+type watchedTransport struct {
+	transport.Transport
+	opener  transport.Opener
+	onClose func()
+}
+
+func (w *watchedTransport) Open(local transport.LocalNode) (_ transport.Transport, err error) {
+	w.Transport, err = w.opener.Open(local)
+	return w, err
+}
+
+func (w *watchedTransport) Close() error {
+	w.onClose()
+	return w.Transport.Close()
+}
+
+func TestLeasesEndWithTheNode(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		watched := &watchedTransport{opener: memory.Config{Network: network}}
+		n, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: "a", Cluster: "test", Transport: watched})
+		if err != nil {
+			t.Fatal(err)
+		}
+		shards := member{Node: n}.open(t, placement.Config{Shards: 1, Quorum: startGroup(t, n, 1)})
+		for range shards.Tables(t.Context()) {
+			if shards.HoldsShard(0) {
+				break
+			}
+		}
+		holds := true
+		watched.onClose = func() { holds = shards.HoldsShard(0) }
+		if n.Close(); holds {
+			t.Error("the node holds its shard after it has stopped")
 		}
 	})
 }

@@ -75,7 +75,15 @@ func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPer
 func (s service) IsClusterOfOne() bool { return s.g.isClusterOfOne() }
 
 // remaining returns the rest of the lease. It needs no mutex.
-func (g *Group) remaining() time.Duration { return g.lease.Load().remaining(g.readClocks()) }
+func (g *Group) remaining() time.Duration { return g.remainingOf(g.lease.Load(), g.readClocks()) }
+
+// remainingOf returns the rest of a lease of this process. All end with the node, although Group.stop runs a moment later.
+func (g *Group) remainingOf(l *lease, now instant) time.Duration {
+	if g.err() != nil {
+		return 0
+	}
+	return l.remaining(now)
+}
 
 // lockSet implements locks.Set: the locks with one name, each of which has a number, its slot. A placement has a slot for
 // each shard, and a call of Lead has a single slot. Group.mu protects the fields that are not atomic.

@@ -51,9 +51,9 @@ func (t *tenure) Remaining() time.Duration { return t.remainingAt(t.g.readClocks
 // remainingAt returns for how long after now the lock is certain to stay with this tenure. It needs no mutex.
 func (t *tenure) remainingAt(now instant) time.Duration {
 	if t.long != nil {
-		return t.long.lease.Load().remaining(now)
+		return t.g.remainingOf(t.long.lease.Load(), now)
 	}
-	remaining := t.g.lease.Load().remaining(now)
+	remaining := t.g.remainingOf(t.g.lease.Load(), now)
 	// Check the token after reading the lease. A new session clears the token first, so its lease is never mistaken for
 	// this one.
 	if t.set.tokens[0].Load() != t.token {
