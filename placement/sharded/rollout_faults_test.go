@@ -156,6 +156,27 @@ func TestNewMemberWithAFullDiskIsNotReady(t *testing.T) {
 	}
 }
 
+// The member has seen the quorum work, so an outage during its copy may be short.
+func TestOutageDuringTheCopyMakesNoMemberReady(t *testing.T) {
+	testenv.Slow(t)
+	for name, fault := range map[string]func(r *rollout, n *sim.Node){
+		"of the quorum": func(r *rollout, _ *sim.Node) { r.hosts[1].Pause(13 * time.Second); r.hosts[2].Pause(13 * time.Second) },
+		"of its lease":  func(_ *rollout, n *sim.Node) { n.CutOff(13 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRollout(t, 3, plain)
+			r.loadTime = 3 * time.Second
+			n := r.Add("p0")
+			r.until(func() bool { return r.disks["p0"] != nil && len(r.disks["p0"].store) > 0 })
+			fault(r, n)
+			r.readyWithin(3*time.Minute, n)
+			if service := r.maps[n].s; !service.placement.InContact() || len(service.lackingShards()) > 0 {
+				t.Errorf("the member is ready with %d keys, and lacks the shards %v", len(r.disks["p0"].store), service.lackingShards())
+			}
+		})
+	}
+}
+
 func TestMemberWithItsOwnDataIsReadyDespiteAFullDisk(t *testing.T) {
 	r := newRollout(t, 3, plain)
 	n := r.hosts[2]

@@ -20,7 +20,7 @@ type startup struct {
 	isOver atomic.Bool
 	// wasEmpty is true if the member has started without replicas. It is set before the first check.
 	wasEmpty bool
-	// wasWithdrawn is true once the member has left the placement because it had no use of its Store.
+	// wasWithdrawn is true once the member may have left the placement, for want of its Store or its lease.
 	wasWithdrawn atomic.Bool
 	// batches counts the messages with existing data that have arrived, as a sign of progress. New writes do not count,
 	// because a replica whose transfer is stuck gets them too.
@@ -60,7 +60,8 @@ func (s *Service) haltingFinding() *hearsay.Finding {
 	return s.abandonedFinding()
 }
 
-// needToGet names the replicas that other members have yet to send to this one.
+// needToGet names the replicas that other members have yet to send to this one. It also waits while the quorum is down: the member
+// owns shards only if it has seen the quorum work, so the outage may be short.
 func (s *Service) needToGet() nodeapi.Need {
 	if !s.isStarting() {
 		return nodeapi.Need{}
@@ -69,7 +70,7 @@ func (s *Service) needToGet() nodeapi.Need {
 		return nodeapi.Need{Text: s.reportName() + ": the member does not know its shards yet"}
 	}
 	top := s.topology.Load()
-	if !s.canGetReplicas(top) {
+	if !s.hasEnoughMembers(top) {
 		return nodeapi.Need{}
 	}
 	available := 0
@@ -85,10 +86,8 @@ func (s *Service) needToGet() nodeapi.Need {
 	return nodeapi.Need{Text: text, Progress: s.startup.batches.Load()}
 }
 
-// canGetReplicas is false while no in-sync set can be recorded, for want of a working quorum or of members.
-func (s *Service) canGetReplicas(top *topology) bool {
-	return s.group.IsWorking() && 1+len(top.others) >= s.minReplicas()
-}
+// hasEnoughMembers reports whether the running members can form an in-sync set.
+func (s *Service) hasEnoughMembers(top *topology) bool { return 1+len(top.others) >= s.minReplicas() }
 
 // needToGive names the shards that only this member has, while others wait for them. Those members may have become ready
 // before this one started, when nobody could send them anything, as when a cluster of one grows.
@@ -101,7 +100,8 @@ func (s *Service) needToGive() nodeapi.Need {
 		state, _ := top.view.Get(m.ID)
 		return m.advert.IsStarting && nodeapi.IsStaying(state)
 	}
-	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.canGetReplicas(top) {
+	canRecordSets := s.group.IsWorking() && s.hasEnoughMembers(top)
+	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !canRecordSets {
 		return nodeapi.Need{}
 	}
 	members, unshared := s.shards.Table().Members(), 0
@@ -130,7 +130,7 @@ func (s *Service) isStarting() bool {
 	return err == nil || err == errUnbound // the Store only waits for the member to join the quorum
 }
 
-// isReentering reports whether a starting member can store again, while the table does not give it shards yet.
+// isReentering reports whether a starting member has withdrawn, and the table does not give it shards yet.
 func (s *Service) isReentering() bool {
 	isSelf := func(m placement.Member) bool { return m.ID == s.node.ID() && m.Weight > 0 }
 	return s.startup.wasWithdrawn.Load() && !slices.ContainsFunc(s.shards.Table().Members(), isSelf)
@@ -139,7 +139,8 @@ func (s *Service) isReentering() bool {
 // reviewStartup ends the startup if the member has all its replicas.
 func (s *Service) reviewStartup() {
 	cannotFill := s.startup.wasEmpty && s.disk.problem() != nil
-	if cannotFill || s.hasAbandoned() {
+	hasLostLease := s.placement.HasEntered() && !s.placement.InContact()
+	if cannotFill || hasLostLease || s.hasAbandoned() {
 		s.startup.wasWithdrawn.Store(true)
 	}
 	if !s.isStarting() || s.node.View().Freshness == hearsay.FreshnessPending {
