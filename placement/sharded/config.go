@@ -43,7 +43,7 @@ type Config struct {
 	// stop of all members has discarded is not awaited. A cache cannot have a DurableStore.
 	Cache bool
 	// OnMissingData, if set, is called when this member starts serving shards that may lack confirmed writes. The log, a
-	// finding and a metric also report this.
+	// finding and a metric also report this. If the member fails just then, the next leaseholder reports it too.
 	OnMissingData func(shards []int)
 	// Lifetime returns how long after its last change a key is deleted, or 0 for never. saved is its data, from
 	// Store.Save. The result must be the same on all members. nil means that no key expires.

@@ -119,6 +119,9 @@ func (r *reporter) reportBeginnings() {
 		s.log.Error("this member serves shards without their data: confirmed changes may be missing",
 			"placement", s.config.Placement.Name, "shards", ranges(shards, len(shards)), "missing", strings.Join(missing, ","),
 			"finding", kindBeganWithout)
+		for _, shard := range shards {
+			s.all[shard].noteReported()
+		}
 		if s.config.OnMissingData != nil {
 			s.config.OnMissingData(shards)
 		}

@@ -60,6 +60,20 @@ func (s *Service) minReplicasOf(copies int) int {
 	return (copies + 1) / 2
 }
 
+// minReplicas returns the size below which the tenure's next set must not be. In memory, the leaseholder does not go on alone while
+// another recorded replica is in reach: the fault may be its own, as with packet loss, and its failure would then lose the data.
+func (t *tenure) minReplicas(top *topology) int {
+	isInReach := func(id string) bool {
+		m := top.member(id)
+		hasReplica := m != nil && m.replicas.Has(t.shard.number)
+		return hasReplica && top.isOwner(t.shard.number, id) && !t.s.links.isMissing(id)
+	}
+	if t.s.disk == nil && t.s.config.Placement.Copies > 1 && slices.ContainsFunc(t.recordedSet.Members, isInReach) {
+		return 2
+	}
+	return t.s.minReplicas()
+}
+
 // evictFailed gives up on the followers that are gone, do not respond, or cannot store all keys. If the leaseholder was
 // fetching data from one of them, or needs to, the tenure begins anew.
 func (t *tenure) evictFailed(top *topology) {
@@ -220,7 +234,7 @@ func (t *tenure) members() []string {
 
 // hasEnoughReplicas reports whether the next epoch would have minReplicas. It keeps the reason in tenure.shortage if not.
 func (t *tenure) hasEnoughReplicas(top *topology) bool {
-	members, needed := t.members(), t.s.minReplicas()
+	members, needed := t.members(), t.minReplicas(top)
 	if len(members) >= needed {
 		t.shortage = ""
 		return true
@@ -281,6 +295,7 @@ func (t *tenure) recordEpoch() {
 	set, e := &t.set, t.set.epoch
 	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: t.members(), IsOriginal: t.recordedSet.IsOriginal}
 	record.Superseded = t.history.encodeSuperseded()
+	record.OwesReport = t.owesReport
 	record.StoredType = t.s.binding.typeOnDisk()
 	record.Storage = shardedv1.StorageMemory
 	if t.s.disk != nil {
@@ -315,11 +330,22 @@ func (t *tenure) noteRecorded(record *shardedv1.InSyncSet) {
 	if t.isServing() {
 		return
 	}
-	if t.mayLackData {
+	if t.owesReport {
 		t.s.reporter.noteBeginning(t.shard.number, t.missing, t.s.node.Now())
 	}
 	t.phase = phaseServing
 	t.waitReason = ""
 	t.confirmed = t.set.changes
 	t.s.wake()
+}
+
+// noteReported has the next set say that the shard's beginning without data is reported. The caller does not hold sh.mu.
+func (sh *shard) noteReported() {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if t := sh.tenure; t != nil && t.isServing() && t.owesReport {
+		t.owesReport = false
+		t.set.state = epochDue
+		sh.review()
+	}
 }

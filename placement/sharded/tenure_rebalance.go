@@ -19,7 +19,7 @@ func (t *tenure) needsReplica(f *follower, top *topology) bool {
 	}
 	_, isShunned := t.set.shunned[f.member.process] // it was recently evicted for not responding
 	isWelcome := top.isOwner(t.shard.number, f.member.ID) && !isShunned
-	return isWelcome || t.count((*follower).getsEntries) < t.s.minReplicas()
+	return isWelcome || t.count((*follower).getsEntries) < t.minReplicas(top)
 }
 
 // needsNewReplica reports whether a follower that has nothing of the shard should get it.

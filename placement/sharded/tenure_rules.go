@@ -165,11 +165,13 @@ func (t *tenure) mayHandOver(top *topology) bool {
 	return t.users == 0 && !t.isRecordingBeginning()
 }
 
-// isRecordingBeginning reports whether the tenure has given up missing data, and its first epoch is on its way to the quorum. A
-// follower with that epoch is ready, and can attract the shard. Without the record, it would wait for the operator again.
+// isRecordingBeginning reports whether the tenure has given up missing data, and is about to record that or its report. A follower
+// with the first epoch is ready, and can attract the shard. Without these records, it would wait for the operator or report again.
 func (t *tenure) isRecordingBeginning() bool {
-	isUnderWay := t.set.state == epochOffered || t.set.state == epochRecording
-	return t.mayLackData && !t.isServing() && isUnderWay
+	if t.set.state == epochOffered || t.set.state == epochRecording {
+		return t.owesReport || t.recordedSet.OwesReport
+	}
+	return t.owesReport && t.isServing()
 }
 
 // mayForget lets tombstones be forgotten that all replicas had when they got the recorded epoch.

@@ -32,7 +32,10 @@ type takeover struct {
 	// isInSync is true once the leaseholder's own replica counts as in sync.
 	isInSync bool
 	// mayLackData is true if the leaseholder has gone on although confirmed changes may be missing.
-	mayLackData   bool
+	mayLackData bool
+	// owesReport is true until the log has said that this or an earlier leaseholder has done so. The recorded sets carry it, so
+	// that the report outlasts a crash.
+	owesReport    bool
 	surveyedSince time.Time
 	// hearings has the waits for members of the recorded set, by ID.
 	hearings map[string]hearing
@@ -64,6 +67,7 @@ func (t *tenure) read() {
 		}
 		t.floor = epochOf(found.Epoch)
 		t.history = historyOf(found)
+		t.owesReport = found.OwesReport
 		t.beginSurvey(t.s.topology.Load())
 	})
 }
@@ -312,6 +316,7 @@ func (t *tenure) takeLatest(top *topology) {
 	}
 	if t.mayLackData {
 		t.beginHistory(latest)
+		t.owesReport = true
 		// The IDs of recent writes may be missing with the data. AnyRequest stands for them all, so that a retried write that is
 		// not idempotent is refused instead of running twice.
 		sh.appliedRequests.Add(keyindex.AnyRequest, keyindex.Micros(sh.s.clock.Now().Latest), top.now)

@@ -189,6 +189,49 @@ func TestBeginningWithoutDataIsReported(t *testing.T) {
 	})
 }
 
+// The quorum has recorded the beginning, and its leaseholder crashes before it has heard of that.
+func TestBeginningIsReportedDespiteACrash(t *testing.T) {
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+		c := simulate(t, setup{seed: seed, nodes: 7, copies: 2, shards: 1, configure: asCache})
+		nodes := c.roles("a")
+		c.must(http.MethodPut, nodes[0], "a", "ab")
+		forAll(nodes[:2], (*sim.Node).Crash)
+		var beginner *sim.Node
+		c.until(func() bool {
+			for _, n := range nodes[2:] {
+				if t := c.services[n.ID()].all[0].tenure; t != nil && t.isServing() {
+					beginner = n
+				}
+			}
+			return beginner != nil
+		})
+		if len(c.begun) > 0 {
+			t.Fatal("the crash comes too late")
+		}
+		beginner.Crash()
+		c.run(time.Minute)
+		if !slices.Equal(c.begun, []int{0}) {
+			t.Errorf("OnMissingData has named %v", c.begun)
+		}
+	})
+}
+
+// Each link of the leaseholder fails for replication, and then its host does.
+func TestLeaseholderInMemoryConfirmsNothingAloneWhileItsFollowersRun(t *testing.T) {
+	var delay time.Duration
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, wrap: withDelay(&delay)})
+	nodes := c.roles("a")
+	c.must(http.MethodPut, nodes[0], "a", "old")
+	delay = 15 * time.Second
+	if status, _ := c.do(http.MethodPut, nodes[0], "a", "new"); status == http.StatusOK {
+		t.Error("a write is confirmed that no follower has")
+	}
+	nodes[0].Crash()
+	delay = 0
+	c.run(time.Minute)
+	c.must(http.MethodGet, nodes[1], "a", "")
+}
+
 func TestWaitForMissingDataEndsWithTheDataOrTheCommand(t *testing.T) {
 	testenv.Slow(t)
 	forLosses(t, nil, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {

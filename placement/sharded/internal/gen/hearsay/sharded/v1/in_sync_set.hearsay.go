@@ -25,6 +25,8 @@ type InSyncSet struct {
 	Storage    Storage
 	// The copies up to these epochs may be overwritten, although they are from before the origin of epoch.
 	Superseded []Epoch
+	// Whether the shard has begun without its data, and the next holder must report that, because this one may not have.
+	OwesReport bool
 
 	unknown wire.Unknown
 }
@@ -85,6 +87,14 @@ func (m *InSyncSet) GetSuperseded() []Epoch {
 	return nil
 }
 
+// GetOwesReport returns OwesReport, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetOwesReport() bool {
+	if m != nil {
+		return m.OwesReport
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m InSyncSet) String() string {
 	return wire.Text(&m)
@@ -121,6 +131,9 @@ func (m *InSyncSet) Size() int {
 	}
 	for i := range m.Superseded {
 		n += 2 + wire.SizeBytes(m.Superseded[i].Size())
+	}
+	if m.OwesReport {
+		n += 3
 	}
 	return n
 }
@@ -175,6 +188,9 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Superseded[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if m.OwesReport {
+		b = append(b, 0xb8, 0x01, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -339,6 +355,19 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// owes_report
+	if i+2 < len(b) && b[i] == 0xb8 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.OwesReport = v != 0
+	} else {
+		m.OwesReport = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -450,6 +479,13 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0xb8:
+			// owes_report
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.OwesReport = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -496,6 +532,9 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 			return false
 		}
 	}
+	if m.OwesReport != o.OwesReport {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -526,6 +565,7 @@ func (m *InSyncSet) CopyFrom(o *InSyncSet) {
 	for i := range o.Superseded {
 		c.Superseded[i].CopyFrom(&o.Superseded[i])
 	}
+	c.OwesReport = o.OwesReport
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
