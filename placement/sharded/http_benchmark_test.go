@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"sync"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -22,30 +23,37 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// BenchmarkForwarding forwards one HTTP request at a time between two real nodes on loopback, over each encrypted transport.
-// The handler stores nothing, and the client needs no connection. cpu-ns/op is the CPU time of both members.
+// BenchmarkForwarding forwards the HTTP requests of one or more clients between two real nodes on loopback, over each encrypted
+// transport. The handler stores nothing, and the clients need no connection. cpu-ns/op is the CPU time of both members.
 func BenchmarkForwarding(b *testing.B) {
 	testenv.Kernel(b)
 	for _, network := range []string{"tcp", "udp", "quic"} {
 		b.Run(network, func(b *testing.B) {
 			forwarder := startForwarder(b, encryptedTransport(b, network))
-			for _, size := range []int{1000, sharded.MaxBytes} {
-				body := make([]byte, size)
-				b.Run(fmt.Sprint("request/", size), func(b *testing.B) { measureForwarding(b, forwarder, http.MethodPut, body, 0) })
-				b.Run(fmt.Sprint("response/", size), func(b *testing.B) { measureForwarding(b, forwarder, http.MethodGet, nil, size) })
+			for _, load := range []struct{ size, clients int }{{1000, 1}, {1000, 4}, {1000, 32}, {sharded.MaxBytes, 1}} {
+				body, name := make([]byte, load.size), fmt.Sprintf("bytes=%d,clients=%d", load.size, load.clients)
+				b.Run("request/"+name, func(b *testing.B) { measureForwarding(b, load.clients, forwarder, http.MethodPut, body, 0) })
+				b.Run("response/"+name, func(b *testing.B) { measureForwarding(b, load.clients, forwarder, http.MethodGet, nil, load.size) })
 			}
 		})
 	}
 }
 
-func measureForwarding(b *testing.B, forwarder http.Handler, method string, body []byte, responseBytes int) {
+func measureForwarding(b *testing.B, clients int, forwarder http.Handler, method string, body []byte, responseBytes int) {
 	b.ReportAllocs()
 	before := rusage.CPU()
-	for b.Loop() {
-		if w := forward(b, forwarder, method, body, responseBytes); w.Code != http.StatusOK || w.bytes != responseBytes {
-			b.Fatalf("status %d with %d bytes", w.Code, w.bytes)
-		}
+	var running sync.WaitGroup
+	for client := range clients {
+		running.Go(func() {
+			for i := client; i < b.N; i += clients {
+				if w := forward(b, forwarder, method, body, responseBytes); w.Code != http.StatusOK || w.bytes != responseBytes {
+					b.Errorf("status %d with %d bytes", w.Code, w.bytes)
+					return
+				}
+			}
+		})
 	}
+	running.Wait()
 	b.ReportMetric(float64(rusage.CPU()-before)/float64(b.N), "cpu-ns/op")
 }
 
