@@ -98,6 +98,7 @@ func scenarios(t *testing.T) (list []scenario) {
 		scenario{"notes-copies-unset", udp, upgradeWithCrashes()},
 		scenario{"notes-copies-unset-on-disk", udp, upgradeWithCrashes("-disk")},
 		scenario{"notes-http", []string{"udp", "tcp"}, testForwardingUpgrade},
+		scenario{"notes-https", udp, testUpgradeFromHTTPS},
 		scenario{"notes-gateway", udp, testGatewayUpgrade},
 		scenario{"agents-owners", udp, testOwnersUpgrade},
 		scenario{"agents-switch", udp, testSwitchOfAgents},

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // impatience is the query of a request that may fail. Any time would do, because each status must be true.
@@ -69,6 +72,36 @@ func testGatewayUpgrade(c *cluster, released, today version) {
 	observer = startObserver()
 	cache.restartInTurn(released)
 	useAndStop(observer)
+}
+
+// testUpgradeFromHTTPS upgrades a service in memory that only HTTPS encrypts. A member that is upgraded at once must halt the rollout.
+// The transport then gets its key in the steps of docs/operate/switch-transport.md, and one more restart ends the replication by HTTPS.
+func testUpgradeFromHTTPS(c *cluster, released, today version) {
+	encrypted := string(readFile(c.t, c.file()))
+	configure := func(keys string) {
+		must(c.t, os.WriteFile(c.file(), []byte(strings.Replace(encrypted, "key_file: keys", keys, 1)), 0o600))
+	}
+	configure("insecure: true")
+	cache := newNotes(c, "-copies", "3")
+	cache.flagsOf = func(*cacheMember) []string { return []string{"services+=https=" + cache.freeAddress()} }
+	cache.fill(released)
+
+	address := cache.stop(2)
+	early := cache.launch(cacheIDs[2], today, address)
+	testenv.Eventually(c.t, "the upgrade step from "+early.name, func() bool {
+		return strings.Contains(early.probe("/readyz"), "encrypt the transport of all members")
+	})
+	early.terminate()
+	early.checkExit()
+	cache.start(early.id, released, address)
+
+	for _, keys := range []string{"key_file: keys\n  plaintext: send", "key_file: keys\n  plaintext: accept", "key_file: keys"} {
+		configure(keys)
+		cache.restartInTurn(released)
+	}
+	cache.restartInTurn(released)
+	cache.restartInTurn(today)
+	cache.eachKey(cache.write)
 }
 
 // forwardHistory is a cluster of testdata/notes with the writes that its handler got. Each write has a key of its own, so that none

@@ -66,7 +66,7 @@ func main() {
 		store = files{newFolder(cfg.StateFile + ".data"), newFolder(cfg.StateFile + ".notes")}
 	}
 	common := sharded.Config{Placement: placement.Config{Shards: shards, Copies: *copies}, Timeout: hung}
-	service, err := sharded.Start(node, configOfRelease(common, group), store)
+	service, err := sharded.Start(node, configOfRelease(common, group, cfg.Services["https"]), store)
 	must(err)
 
 	routes := http.NewServeMux()

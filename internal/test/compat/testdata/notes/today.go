@@ -13,7 +13,7 @@ import (
 
 // This file is previous.go after the upgrade steps.
 
-func configOfRelease(config sharded.Config, group *quorum.Group) sharded.Config {
+func configOfRelease(config sharded.Config, group *quorum.Group, _ string) sharded.Config {
 	config.Cache = *isCache
 	if group != nil {
 		config.Placement.Quorum = group
