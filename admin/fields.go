@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -162,7 +163,7 @@ func (h *handler) clearField(ctx context.Context, body *fieldClearRequest) (any,
 	return h.changeFields(ctx, body.fieldWait, func() (typedstate.Result, error) { return h.fields.Clear(ctx, body.Clearing) })
 }
 
-// changeFields makes a change, and then waits for other members. The change counts towards the timeout, because it may
+// changeFields makes a change, and then waits until it is confirmed. The change counts towards the timeout, because it may
 // have to wait for descriptions.
 func (h *handler) changeFields(ctx context.Context, wait fieldWait, change func() (typedstate.Result, error)) (any, error) {
 	if wait.Timeout < 0 {
@@ -175,11 +176,15 @@ func (h *handler) changeFields(ctx context.Context, wait fieldWait, change func(
 	if err != nil {
 		return nil, err
 	}
+	release = sync.OnceFunc(release)
 	defer release()
 	start := time.Now()
 	result, err := change()
-	if err != nil || wait.Wait == 0 || result.Outcome == fieldstore.Ignored {
+	if err != nil || result.Outcome == fieldstore.Ignored {
 		return result, fieldError(err)
+	}
+	if wait.Wait == 0 {
+		release() // as in writeKV
 	}
 	rest := cmp.Or(time.Duration(wait.Timeout), h.RequestTimeout) - time.Since(start)
 	return result, h.awaitMembers(ctx, int(wait.Wait), max(rest.Round(time.Millisecond), time.Millisecond))

@@ -294,10 +294,12 @@ func TestKVFailedWaitSaysThatTheWriteHasHappened(t *testing.T) {
 		if code := codeOf(t, request(t, k.handler, http.MethodGet, "/v1/kv/export", "", "")); code != CodeBusy {
 			t.Error(code)
 		}
-		must(t, k.write(0, KVAdd("n", 10)))
+		if err := k.write(0, KVAdd("n", 10)); !isCode(err, CodeUnconfirmed) { // it needs no place, but b has stopped
+			t.Error(err)
+		}
 		k.requireList("", "n+12")
-		if synctest.Wait(); strings.Contains(log.String(), "secret") || strings.Count(log.String(), "\n") != 3 {
-			t.Errorf("want the three failures:\n%s", &log)
+		if synctest.Wait(); strings.Contains(log.String(), "secret") || strings.Count(log.String(), "\n") != 4 {
+			t.Errorf("want the four failures:\n%s", &log)
 		}
 	})
 }
@@ -416,5 +418,23 @@ func TestKVRequestOfTheManualHasItsAnswers(t *testing.T) {
 				t.Errorf("key-value.md does not show %s", text)
 			}
 		}
+	})
+}
+
+func TestKVWritesWithoutAFileAreConfirmedByAnotherMember(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		all := keepers(t, Config{}, "a", "b")
+		requireCode := func(want Code) {
+			t.Helper()
+			for _, write := range []string{`{"set":"k","value":"v"}`, `{"remove":"k"}`, `{"add":"n","amount":1}`} {
+				if got := codeOf(t, sendBody(t, all[0].handler, "/v1/kv", `{"writes":[`+write+`]}`)); got != want {
+					t.Errorf("%s: got %q, want %q", write, got, want)
+				}
+			}
+		}
+		requireCode("")
+		all[1].requireList("", "n+1")
+		must(t, all[1].node.Close())
+		requireCode(CodeUnconfirmed)
 	})
 }

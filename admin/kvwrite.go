@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -120,7 +121,8 @@ func (all *kvWrites) UnmarshalJSON(data []byte) error {
 	})
 }
 
-// confirmations is the number of members for Store.Wait, or 0 for no wait. Its JSON is a number, or "all".
+// confirmations is the number of members for Store.Wait, or 0 for the node's file, or another member if it has none. Its JSON is a
+// number, or "all".
 type confirmations int
 
 // MarshalJSON returns a number, or "all".
@@ -151,7 +153,7 @@ type kvRequest struct {
 	Timeout duration      `json:"timeout,omitempty"`
 }
 
-// writeKV makes all writes of a request or none, and then waits for other members.
+// writeKV makes all writes of a request or none, and then waits until they are confirmed.
 func (h *handler) writeKV(ctx context.Context, body *kvRequest) (_ any, err error) {
 	switch {
 	case len(body.Writes) == 0 && body.Wait == 0:
@@ -164,14 +166,14 @@ func (h *handler) writeKV(ctx context.Context, body *kvRequest) (_ any, err erro
 	if err != nil {
 		return nil, err
 	}
-	if body.Wait != 0 {
+	if body.Wait != 0 { // the default wait is short, and must not limit the number of writers
 		release, err := h.acquireCommand(ctx) // before the writes, so that a client may repeat them after CodeBusy
 		if err != nil {
 			return nil, err
 		}
 		defer release()
 	}
-	if err := applyAll(kv, body.Writes); err != nil || body.Wait == 0 {
+	if err := applyAll(kv, body.Writes); err != nil {
 		return empty{}, err
 	}
 	return empty{}, h.awaitMembers(ctx, int(body.Wait), cmp.Or(time.Duration(body.Timeout), h.RequestTimeout))
@@ -193,12 +195,12 @@ func applyAll(kv *kvv1.KVState, writes kvWrites) error {
 	return err
 }
 
-// awaitMembers waits until members have the writes of this node. Its errors have codes of their own, whatever their cause,
+// awaitMembers waits for the confirmations of this node's writes. Its errors have codes of their own, whatever their cause,
 // because a client that repeats an add would count twice.
 func (h *handler) awaitMembers(ctx context.Context, members int, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not completed within %v", timeout))
 	defer cancel()
-	err := h.ClusterState.Wait(ctx, members)
+	err := private.Of(h.ClusterState).WaitUntilKept(ctx, members)
 	if err == nil {
 		return nil
 	}
@@ -217,10 +219,10 @@ func (h *handler) logWrites(ctx context.Context, writes int, err error) {
 	}
 }
 
-// WriteKV applies the writes atomically and in order. Unless wait is 0, it then waits until that many members have
-// them, including the node itself; clusterstate.All means every member that keeps cluster state. With no writes, it
-// waits for earlier ones. timeout limits the wait and should expire before ctx does; 0 selects the node's
-// Config.RequestTimeout.
+// WriteKV applies the writes atomically and in order. With a wait of 0, it returns when they are in the node's file, or on
+// another member if the node has none. Otherwise it waits until that many members have them, including the node itself;
+// clusterstate.All means every member that keeps cluster state. With no writes, it waits for earlier ones. timeout limits
+// the wait and should expire before ctx does; 0 selects the node's Config.RequestTimeout.
 //
 // After an error with CodeTooFew or CodeUnconfirmed, the writes were applied and are not rolled back. After any other
 // *Error, they were not applied. If there is no response, the outcome is unknown.

@@ -581,9 +581,9 @@ paths:
               properties:
                 writes: {type: array, items: {$ref: "#/components/schemas/Write"}}
                 wait:
-                  description: Respond once this many members have the writes, this one included.
+                  description: Respond once this many members have the writes, this one included. By default, they must be in the node's file, or on another member if it has none.
                   oneOf: [{type: integer}, {const: all}]
-                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for wait., default: 10s}
+                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for the confirmation., default: 10s}
             example: {writes: [{set: ban/10.0.0.7, value: abuse, for: 1h}, {add: signups, amount: 1}, {remove: logo}], wait: all}
       responses:
         "200": {$ref: "#/components/responses/Done"}
@@ -760,9 +760,9 @@ paths:
                 add: {description: The amount for a counter., type: integer}
                 remove: {const: true}
                 wait:
-                  description: Respond once this many members have the change, this one included.
+                  description: Respond once this many members have the change, this one included. By default, it must be in the node's file, or on another member if it has none.
                   oneOf: [{type: integer}, {const: all}]
-                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for wait., default: 10s}
+                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for the confirmation., default: 10s}
             example: {field: Control.flags, key: checkout, set: true, wait: all}
       responses:
         "200":
@@ -834,9 +834,9 @@ paths:
                 unreadable: {description: "In a field that is in use, remove only the keys of another type or rule.", type: boolean}
                 force: {description: Clear even if it is unknown whether a member needs the keys., type: boolean}
                 wait:
-                  description: Respond once this many members have the change, this one included.
+                  description: Respond once this many members have the change, this one included. By default, it must be in the node's file, or on another member if it has none.
                   oneOf: [{type: integer}, {const: all}]
-                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for wait., default: 10s}
+                timeout: {$ref: "#/components/schemas/Duration", description: The timeout for the confirmation., default: 10s}
             example: {name: app.v1.Control.4}
       responses:
         "200":
@@ -1476,7 +1476,7 @@ components:
         - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
         - {const: busy, x-status: 503, description: "Too many requests are waiting, or too many streams are open. Try again later."}
         - {const: timeout, x-status: 504, description: The node has not finished in time. It may still make the change.}
-        - {const: unconfirmed, x-status: 504, description: The wait for other members has failed. The writes were applied. Those of a sharded map may have been.}
+        - {const: unconfirmed, x-status: 504, description: The wait for the file or for other members has failed. The writes were applied. Those of a sharded map may have been.}
         - {const: full, x-status: 507, description: The cluster state has reached its memory limit.}
         - {const: not_saved, x-status: 507, description: "The change is published, but the agent cannot write the file that keeps it across restarts."}
 

@@ -18,9 +18,11 @@ import (
 // one or more pages. Changes are appended in the background. When most of the log is outdated, compaction replaces it by
 // one delta with the whole state. The first page of a delta can also record the time, and the clusterIdentity.
 //
-// Open calls loadFile, each change leads to wakePersister, Wait uses requestSave and awaitSave, and Close calls flush.
+// Open calls loadFile, each change leads to wakePersister, a local write also to hurrySave, Wait uses requestSave and awaitSave,
+// and Close calls flush.
 
-// saveInterval is the least time between two background saves. Wait and Close do not observe it.
+// saveInterval is the least time between two saves of other members' changes, and between two attempts on a failing disk. Local
+// writes, which may exist nowhere else, do not observe it, and neither do Wait and Close.
 const saveInterval = time.Second
 
 // persister is the state of a store's file. It tracks unsaved changes as ranges and does its I/O without Store.mu, so a
@@ -41,8 +43,8 @@ type persister struct {
 	backlog *ledger.Backlog
 	// synced is the ledger's Version up to which all changes are on disk.
 	synced uint64
-	// wanted is the Version for which a caller of requestSave waits. While it exceeds synced, saves are not throttled. A
-	// failed save resets it to 0.
+	// wanted is the Version after the latest local write or call of requestSave. While it exceeds synced, saves are not
+	// throttled. A failed save resets it to 0.
 	wanted uint64
 	// isBusy is true while the goroutine of wakePersister runs.
 	isBusy bool
@@ -293,6 +295,13 @@ func (s *Store) releaseFile() {
 	defer s.mu.Unlock()
 	file.backlog.Close()
 	file.isClosed = true
+}
+
+// hurrySave lets the next wakePersister save a local write at once. Writes during that save share the next one. The caller holds s.mu.
+func (s *Store) hurrySave() {
+	if file := s.file; file != nil && file.problem == nil {
+		file.wanted = s.ledger.Version()
+	}
 }
 
 // saveRequest tells awaitSave what to wait for.

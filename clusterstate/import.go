@@ -127,7 +127,7 @@ func (s *Store) Import(ctx context.Context, input io.Reader, options ImportOptio
 		return plan.result, fmt.Errorf("clusterstate: only %d of %d keys were imported, so repeat the import: %w",
 			plan.result.Written, plan.result.Total(), errortext.Cause(err))
 	}
-	if err := s.Wait(ctx, s.importWait(options)); err != nil {
+	if err := s.waitUntilKept(ctx, s.importWait(options)); err != nil {
 		return plan.result, fmt.Errorf(
 			"clusterstate: the import has happened on this member and is not undone, but the wait has failed: %w", errortext.Cause(err))
 	}

@@ -188,7 +188,7 @@ func (s *Store) checkWritable() error {
 
 func (s *Store) apply(ops []ledger.Op) error { return s.applyWith((*ledger.Ledger).Write, ops) }
 
-// applyWith makes a local write with ledger.Ledger.Write or Restore, and records it for Wait, Close and the metrics.
+// applyWith makes a local write with ledger.Ledger.Write or Restore, and records it for the file, Wait, Close and the metrics.
 func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error, ops []ledger.Op) error {
 	// A jump of the clock may mean a restored memory snapshot, after which the writer ID must change (store_clock.go).
 	s.renewAfterClockJump()
@@ -200,6 +200,7 @@ func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error,
 	s.lastWrite.Number = s.ledger.Head(s.ledger.ID())
 	s.hasSkipped = false
 	s.loss.written = s.ledger.Version()
+	s.hurrySave()
 	s.counts.writes++
 	if s.snapshot().Resets() > resets {
 		// Removing a counter has left resets, bookkeeping entries that take memory. Let a full store reclaim them at once.

@@ -125,7 +125,7 @@ func TestCloseReturnsAlthoughTheDiskHangs(t *testing.T) {
 			t.Fatal("the store is not loaded:", err)
 		}
 		s.mu.Lock()
-		s.file.isThrottled = true // so that Close is the first to write: time stands still while a goroutine waits for a mutex
+		s.file.isBusy = true // so that Close is the first to write: time stands still while a goroutine waits for a mutex
 		s.mu.Unlock()
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()

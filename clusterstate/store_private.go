@@ -1,6 +1,7 @@
 package clusterstate
 
 import (
+	"context"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -32,6 +33,11 @@ func (s insideStore) Fingerprint() (fingerprint uint64, isOpen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ledger.Fingerprint(), s.closedErr == nil
+}
+
+// WaitUntilKept implements inside.Store.
+func (s insideStore) WaitUntilKept(ctx context.Context, members int) error {
+	return s.waitUntilKept(ctx, members)
 }
 
 // PreferMemory implements inside.Store.

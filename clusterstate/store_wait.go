@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -66,6 +67,30 @@ func (s *Store) Wait(ctx context.Context, members int) error {
 		return wrap(fmt.Errorf("%w: the local file has not been written yet: %w", ErrUnconfirmed, fileErr))
 	}
 	return wrap(fileErr)
+}
+
+// waitUntilKept is the Wait behind an operator's write. With 0 members, it waits until a crash of this process cannot lose the
+// writes: they are in the file, or on another member if there is none. All asks for at least that.
+func (s *Store) waitUntilKept(ctx context.Context, members int) error {
+	if s.config.File != "" || members > 0 {
+		return s.Wait(ctx, cmp.Or(members, 1))
+	}
+	if err := s.waitForAnotherMember(ctx); err != nil || members == 0 {
+		return err
+	}
+	return s.Wait(ctx, members)
+}
+
+// waitForAnotherMember succeeds without one if this is the cluster's only participant, whose state is meant to end with it.
+func (s *Store) waitForAnotherMember(ctx context.Context) error {
+	if err := s.Wait(ctx, 2); !errors.Is(err, ErrTooFew) {
+		return err
+	}
+	if dead := s.deadParticipants(); len(dead) > 0 {
+		return wrap(fmt.Errorf("%w: this member has no file, and shows %s as dead: bring one back, or forget those that are gone for good",
+			ErrUnconfirmed, strings.Join(dead, ", ")))
+	}
+	return nil
 }
 
 // confirmation is the state of one call of Wait. Only that call uses it. The maps are by member ID.

@@ -110,3 +110,61 @@ func TestFileStaysNearTheSizeOfTheState(t *testing.T) {
 		t.Errorf("the file differs, with %d entries", file.Snapshot().Len())
 	}
 }
+
+func TestLocalWritesReachTheFileAtOnce(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, withFiles)
+	for key := range 3 {
+		r.write(0, setOp(key, 1))
+		r.must(r.Run(time.Millisecond))
+		if r.filesWith(key) != 1 {
+			t.Errorf("the file lacks write %d", key)
+		}
+	}
+}
+
+func TestWritesDoNotHurryAFailingDisk(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, withFiles)
+	r.disks[r.node(0)].Err = syscall.ENOSPC
+	for key := range 50 {
+		r.write(0, setOp(key, 1))
+		r.must(r.Run(saveInterval / 100))
+	}
+	if failures := r.store(0).file.failures; failures == 0 || failures > 2 {
+		t.Errorf("%d saves have failed in half an interval", failures)
+	}
+}
+
+func keptBy(members int) func(context.Context, *Store) error {
+	return func(ctx context.Context, s *Store) error { return s.waitUntilKept(ctx, members) }
+}
+
+// Only the first member has a file.
+func TestPartitionLeavesOnlyWritesWithoutAFileUnconfirmed(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, withFilesOn(1))
+	r.write(1, setOp(0, 1))
+	if _, err := r.do(1, time.Second, keptBy(0)); err != nil || r.filesWith(0) != 1 {
+		t.Errorf("the wait gives %v, and %d files have the write", err, r.filesWith(0))
+	}
+	r.Split(r.Nodes()[:1])
+	for key := 1; key <= 2; key++ { // before and after the members have declared each other dead
+		r.write(0, setOp(key, 1))
+		if _, err := r.do(0, time.Second, keptBy(0)); err != nil || r.filesWith(key) != 1 {
+			t.Errorf("with a file, the wait gives %v, and %d files have the write", err, r.filesWith(key))
+		}
+		r.write(1, setOp(key, 1))
+		for _, members := range []int{0, All} {
+			if _, err := r.do(1, time.Second, keptBy(members)); !errors.Is(err, ErrUnconfirmed) || !strings.Contains(err.Error(), "n0") {
+				t.Errorf("without a file, the wait for %d gives %v", members, err)
+			}
+		}
+		r.must(r.Run(time.Minute))
+	}
+}
+
+func TestOnlyParticipantConfirmsWritesWithoutAFile(t *testing.T) {
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(i int) (Config, bool) { return Config{}, i == 0 })
+	r.write(0, setOp(0, 1))
+	if took, err := r.do(0, time.Second, keptBy(0)); err != nil || took > 0 {
+		t.Errorf("the wait gives %v after %v", err, took)
+	}
+}

@@ -81,6 +81,20 @@ ban  value    ` + time.Now().Add(time.Minute).UTC().Format(time.RFC3339)[:15]
 	})
 }
 
+func TestKVWriteIsInTheFileWhenTheCommandReturns(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		dir := t.TempDir()
+		a := h.startKV(t, "a", "-data-dir", dir)
+		for i := range 3 {
+			value := fmt.Sprint("confirmed value ", i)
+			h.kv(t, a, "set", "k", value)
+			if file, err := os.ReadFile(filepath.Join(dir, "kv.db")); !strings.Contains(string(file), value) {
+				t.Errorf("the file lacks %q: %v", value, err)
+			}
+		}
+	})
+}
+
 func TestKVTextsOfOthersStayText(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		a := h.startKV(t, "a")

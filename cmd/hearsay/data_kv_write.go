@@ -20,15 +20,15 @@ import (
 
 const kvWriteHelp = `
 
-The command prints nothing on success. It returns once the local agent has applied the write,
-which then replicates in the background. With -wait, it returns once the other members have the
-write too, on disk if they persist their state.
+The command prints nothing on success. It returns once the write is in the agent's file, or on
+another member if the agent has none. With -wait, it returns once that many members have the
+write, on disk if they have a file.
 
 Exit codes:
   0  Success.
   1  Any other failure.
   2  Invalid command line.
-  4  The write was applied and is not rolled back, but -wait failed.
+  4  The write was applied and is not rolled back, but is not confirmed.
   5  The agent has not loaded the state.`
 
 func kvSetCommand(h host) *cobra.Command {
@@ -130,10 +130,7 @@ func (f *writeFlags) send(c *cobra.Command, explain func(error) error, write fun
 	}
 	defer node.Close()
 	// The node applies the timeout to its wait. The client waits longer, to learn which members are missing.
-	limit := f.timeout
-	if f.wait != 0 {
-		limit += min(time.Second, math.MaxInt64-limit)
-	}
+	limit := f.timeout + min(time.Second, math.MaxInt64-f.timeout)
 	ctx, cancel := context.WithTimeoutCause(c.Context(), limit, fmt.Errorf("not completed within %v", f.timeout))
 	defer cancel()
 	node.OnFreshness = noteStaleness(c.ErrOrStderr())

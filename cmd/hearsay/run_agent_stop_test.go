@@ -53,7 +53,7 @@ func TestEachStopReportsLostWrites(t *testing.T) {
 			witness := h.startAgent(t, "witness")
 			a, b := h.startKV(t, "a", "-join", witness.bound), h.startKV(t, "b", "-join", witness.bound)
 			a.kill(t)
-			h.kv(t, b, "set", "k", "v")
+			h.kv(t, b, "set", "k", "v", "-wait", "1")
 			stop(t, h, b, exitFailure)
 			requireAll(t, b.errs.String(), "no other member has received the last changes")
 			h.awaitStatus(t, witness.address, "b", gossip.StatusRemoved)

@@ -1,6 +1,7 @@
 package inside
 
 import (
+	"context"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
@@ -18,6 +19,9 @@ type Store interface {
 	// Fingerprint returns a hash that is equal for stores that have seen the same writes. isOpen is false once the store
 	// has shut down.
 	Fingerprint() (fingerprint uint64, isOpen bool)
+	// WaitUntilKept is Wait, but also takes 0 members: it then waits until the writes are in the store's file, or on another
+	// member if it has none.
+	WaitUntilKept(ctx context.Context, members int) error
 	// PreferMemory lowers Config.Memory as soon as the store is loaded. If the state is already larger then, the limit stays, and
 	// onTooLarge is called.
 	PreferMemory(bytes int, onTooLarge func())

@@ -95,7 +95,9 @@ func (r *rollout) write(i *instance, random *rand.Rand) error {
 	// Each agent has keys of its own. Concurrent writes of one key would both take room until the next one.
 	key := random.IntN(r.keys/len(r.instances))*len(r.instances) + slices.Index(r.instances, i)
 	err := i.agent.Load().admin.WriteKV(r.t.Context(), 0, 0, append(writesOf(key, 1), admin.KVAdd("writes", 1))...)
-	if _, isRefused := errors.AsType[*admin.Error](err); !isRefused && !errors.Is(err, fs.ErrNotExist) {
+	failure, isAnswer := errors.AsType[*admin.Error](err)
+	isRefused := isAnswer && failure.Code != admin.CodeUnconfirmed
+	if !isRefused && !errors.Is(err, fs.ErrNotExist) {
 		r.attempted.Add(1)
 	}
 	if err == nil {
