@@ -94,7 +94,7 @@ func (p process) run(ctx context.Context, options Options, start func(*App) (htt
 	service := &servicePart{start: start}
 	d := daemon.New(*o, daemon.Kind{
 		Name:     "member",
-		Parts:    []daemon.Part{new(daemon.StorePart), new(daemon.QuorumPart), service},
+		Parts:    []daemon.Part{&daemon.StorePart{ReadsWithoutFile: true}, new(daemon.QuorumPart), service},
 		Complete: complete,
 		AlreadyRunning: "a service or an agent is running on this host: to start another, give it values of its own, such as " +
 			"-id n2 -listen 127.0.0.1:7947 -http 8081 -data-dir data2, and change -admin if it is set",

@@ -33,7 +33,8 @@ const (
 // sharedSettings are the settings of the section agent that a service has too.
 var sharedSettings = []string{
 	"admin", "admin_group", "read_only", "read_only_group", "max_streams", "metrics", "web", "log", "log_level", "leave_timeout",
-	"keep_node_id", "kv", "kv_file", "kv_memory", "quorum.expect", "quorum.dir", "quorum.ephemeral", "quorum.client",
+	"keep_node_id", "kv", "kv_file", "kv_memory", "kv_ephemeral",
+	"quorum.expect", "quorum.dir", "quorum.ephemeral", "quorum.client",
 }
 
 // complete is daemon.Kind.Complete.

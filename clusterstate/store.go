@@ -1,6 +1,7 @@
 package clusterstate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
@@ -175,6 +177,10 @@ func (s *Store) write(operations func(*ledger.Snapshot) ([]ledger.Op, error)) er
 }
 
 func (s *Store) checkWritable() error {
+	return cmp.Or(private.Of(&s.config).WriteRefusal, s.checkOpenAndLoaded())
+}
+
+func (s *Store) checkOpenAndLoaded() error {
 	switch {
 	case s.closingErr != nil:
 		return s.closingErr

@@ -87,7 +87,8 @@ func (s *Store) waitForAnotherMember(ctx context.Context) error {
 		return err
 	}
 	if dead := s.deadParticipants(); len(dead) > 0 {
-		return wrap(fmt.Errorf("%w: this member has no file, and shows %s as dead: bring one back, or forget those that are gone for good",
+		return wrap(fmt.Errorf("%w: this member has no file, and shows %s as dead: bring one back, "+
+			"forget those that are gone for good, or wait for only 1 member",
 			ErrUnconfirmed, strings.Join(dead, ", ")))
 	}
 	return nil
@@ -113,7 +114,7 @@ type confirmation struct {
 func (s *Store) newConfirmation(members int) (*confirmation, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.checkWritable(); err != nil {
+	if err := s.checkOpenAndLoaded(); err != nil {
 		return nil, err
 	}
 	defer s.propagate()

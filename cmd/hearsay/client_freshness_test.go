@@ -73,7 +73,7 @@ func (s *site) startBalancer() {
 		s.node, err = gossip.Start(ctx, cfg)
 		return s.node, err
 	}
-	s.lb = h.startAgent(s.T, "lb", append(s.flags, "-listen", balancerGossip, "-kv", "-dns", balancerDNS, "-metrics", "127.0.0.1:0", "-set", "roles=lb")...)
+	s.lb = h.startAgent(s.T, "lb", append(s.flags, "-listen", balancerGossip, "-kv", ephemeralKV, "-dns", balancerDNS, "-metrics", "127.0.0.1:0", "-set", "roles=lb")...)
 }
 
 // atBalancer returns a command line for the balancer.
@@ -164,7 +164,7 @@ func TestRestartedFirstHostGivesNoEmptyAnswer(t *testing.T) {
 func TestCommandsWorkRightAfterTheStartOfAFirstHost(t *testing.T) {
 	for _, command := range []string{"kv add n 1 -wait all", "kv list", "kv export", "members -available", "shards key", "call -list", "wait"} {
 		runInBubble(t, command, func(t *testing.T, h host) {
-			a := h.startAgent(t, "a", "-listen", balancerGossip, "-kv", "-placement", "shards=4", "-set", "probe_interval=1s")
+			a := h.startAgent(t, "a", "-listen", balancerGossip, "-kv", ephemeralKV, "-placement", "shards=4", "-set", "probe_interval=1s")
 			requireAll(t, h.mustRun(t, "status", "-json", "-admin", a.address), `"freshness": "pending"`)
 			h.mustRun(t, append(strings.Fields(command), "-admin", a.address)...)
 			if strings.Contains(h.mustRun(t, "status", "-admin", a.address), "pending") {
@@ -287,7 +287,7 @@ func TestLastSurvivorJoinsItself(t *testing.T) {
 		requireAll(s.T, s.dig("new.service"), "SERVFAIL")
 		s.h.mustRun(s.T, s.atBalancer("join "+balancerGossip)...)
 		s.h.mustRun(s.T, s.atBalancer("wait")...)
-		s.h.kv(s.T, s.lb, "set", "flag", "off")
+		s.h.kv(s.T, s.lb, "set", "flag", "off", "-wait", "1")
 		synctest.Wait() // DNS follows the view on its own goroutine; no time passes
 		requireAll(s.T, s.dig("web.role"), "NXDOMAIN 0 []")
 	}

@@ -98,7 +98,7 @@ func TestErrorsNameSettingsAsTyped(t *testing.T) {
 
 func TestErrorsOfRunningNodeHaveOnePrefix(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		a := h.startAgent(t, "n1", "-kv")
+		a := h.startAgent(t, "n1", "-kv", ephemeralKV)
 		for _, line := range []string{
 			"service set a=x", "service set LONG=1", "forget n1", "join localhost:x", "quarantine -for 1h -id n1",
 			"release -id n2", "renew x", "state get n2", "kv set LONG v", "kv set a b -wait 5", "call x",

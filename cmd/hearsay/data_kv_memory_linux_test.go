@@ -17,7 +17,7 @@ func TestOversizedImportStaysWithinTheAdvisedLimit(t *testing.T) {
 	}
 	const limitKiB = 128 << 10
 	t.Setenv("GOMEMLIMIT", "96MiB") // what the agent sets under that limit
-	a := spawn(t, "a", socketIn(t, "a"), "-kv", "-kv-memory", "32MiB")
+	a := spawn(t, "a", socketIn(t, "a"), "-kv", ephemeralKV, "-kv-memory", "32MiB")
 	var lines []byte
 	for key := range 600_000 {
 		lines = fmt.Appendf(lines, `{"key":"%d","value":"v"}`+"\n", key)

@@ -25,7 +25,7 @@ var kvIDs = []string{"a", "b", "c"}
 // for 100 s makes the members give up on each other.
 func (c *kvCluster) start(id string, hasFile bool) {
 	c.Helper()
-	args := []string{"-kv", "-set", "probe_interval=1s", "-set", "pause_tolerance=100s"}
+	args := []string{"-kv", ephemeralKV, "-set", "probe_interval=1s", "-set", "pause_tolerance=100s"}
 	if hasFile {
 		args = append(args, "-kv-file", filepath.Join(c.folder, id+".db"))
 	}

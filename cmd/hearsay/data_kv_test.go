@@ -21,10 +21,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
+// ephemeralKV lets an agent with -kv start without a file.
+const ephemeralKV = "-set=agent.kv_ephemeral=true"
+
 // startKV starts an agent with -kv in a bubble, and waits until it has loaded the state and all members know it.
 func (h host) startKV(t *testing.T, id string, args ...string) agentUnderTest {
 	t.Helper()
-	a := h.startAgent(t, id, append(args, "-kv")...)
+	a := h.startAgent(t, id, append(args, "-kv", ephemeralKV)...)
 	h.mustRun(t, "wait", "-admin", a.address)
 	return a
 }
@@ -95,6 +98,21 @@ func TestKVWriteIsInTheFileWhenTheCommandReturns(t *testing.T) {
 	})
 }
 
+func TestKVNeedsAFileUnlessItIsEphemeral(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		t.Chdir(t.TempDir())
+		for _, flags := range []string{"-kv", "-kv -check", "-set agent.kv=true -set state_file=state", "-kv -expect 1 -set agent.quorum.ephemeral=true"} {
+			for _, remedy := range []string{"add -data-dir", "add -set agent.kv_ephemeral=true"} {
+				h.requireFailure(t, daemon.ExitConfig, remedy, agentArgs(t, "a", anyPort, strings.Fields(flags))...)
+			}
+		}
+		for _, remedy := range []string{"-data-dir=data", "-kv-file=kv.db", ephemeralKV} {
+			h.mustRun(t, agentArgs(t, "a", anyPort, []string{"-check", "-strict", "-log-level", "error", "-kv", remedy})...)
+		}
+		h.requireFailure(t, daemon.ExitConfig, "add -kv", "agent", "-check", ephemeralKV)
+	})
+}
+
 func TestKVTextsOfOthersStayText(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		a := h.startKV(t, "a")
@@ -144,7 +162,7 @@ func TestKVFailuresAreNoMissingKey(t *testing.T) {
 			code          int
 		}{
 			{h.startAgent(t, "a").address, "start the agent with -kv", exitFailure},
-			{h.startAgent(t, "b", "-kv", "-join", "127.0.0.1:1").address, "has not loaded", exitNotJoined},
+			{h.startAgent(t, "b", "-kv", ephemeralKV, "-join", "127.0.0.1:1").address, "has not loaded", exitNotJoined},
 			{withoutRoute, "without this command: upgrade it", exitFailure},
 			{frozen, "within 1s", exitFailure},
 			{"tcp://127.0.0.1:1", "no agent is running", exitFailure},
@@ -184,7 +202,7 @@ func TestAgentIsReadyWhenItHasLoadedTheState(t *testing.T) {
 		for i := range 3 {
 			h.kv(t, a, "set", fmt.Sprint(i), strings.Repeat("x", 60_000))
 		}
-		b := h.startAgent(t, "b", "-join", a.bound, "-kv", "-kv-memory", "64KiB", "-metrics", "127.0.0.1:0", "-web", "127.0.0.1:0")
+		b := h.startAgent(t, "b", "-join", a.bound, "-kv", ephemeralKV, "-kv-memory", "64KiB", "-metrics", "127.0.0.1:0", "-web", "127.0.0.1:0")
 		page := pageForm.FindString(b.await(t, "web UI"))
 		b.await(t, "agent joined")
 		h.requireFailure(t, exitNotConverged, "has not loaded the cluster state", "wait", "-admin", b.address, "-timeout", "35s")

@@ -87,19 +87,19 @@ func TestCheckBesideItsAgentRefusesChangesThatCannotStart(t *testing.T) {
 	h.check(usual, exitDone, "")
 	h.check(usual+"-metrics 127.0.0.1:0 -kv -data-dir new", exitDone, "")
 	for change, text := range map[string]string{
-		"-listen 192.0.2.1:7946":   "192.0.2.1",
-		"-metrics 192.0.2.1:9746":  "-metrics",
-		"-metrics TAKEN":           "-metrics",
-		"-web TAKEN":               "-web",
-		"-dns TAKEN":               "-dns",
-		"-read-only tcp://TAKEN":   "-read-only",
-		"-data-dir link/data":      "is a link to missing",
-		"-kv -kv-file text":        "text",
-		"-on-event ./script":       "absent-interpreter",
-		"-on-message t=./script":   "absent-interpreter",
-		"-kv -on-key k=./script":   "absent-interpreter",
-		"-handle a=./script":       "absent-interpreter",
-		"-health-check a=./script": "absent-interpreter",
+		"-listen 192.0.2.1:7946":                 "192.0.2.1",
+		"-metrics 192.0.2.1:9746":                "-metrics",
+		"-metrics TAKEN":                         "-metrics",
+		"-web TAKEN":                             "-web",
+		"-dns TAKEN":                             "-dns",
+		"-read-only tcp://TAKEN":                 "-read-only",
+		"-data-dir link/data":                    "is a link to missing",
+		"-kv -kv-file text":                      "text",
+		"-on-event ./script":                     "absent-interpreter",
+		"-on-message t=./script":                 "absent-interpreter",
+		"-kv -kv-file new.db -on-key k=./script": "absent-interpreter",
+		"-handle a=./script":                     "absent-interpreter",
+		"-health-check a=./script":               "absent-interpreter",
 
 		"-expect 1 -set agent.quorum.dir=link/vote": "is a link to missing",
 	} {

@@ -31,7 +31,7 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 	flags.StringVar(&a.admin, "admin", "", adminHelp)
 	flags.StringVar(&a.metrics, "metrics", "", "serve /metrics, /healthz and /readyz to other hosts at this `address`, such as :9746")
 	flags.StringVar(&a.web, "web", "", "serve the web UI at this loopback `address`, such as "+pageAddress)
-	flags.BoolVar(&a.isKV, "kv", false, "replicate cluster state: values and counters that any member can write")
+	flags.BoolVar(&a.isKV, "kv", false, "replicate cluster state: values and counters that any member can write; requires -data-dir")
 	registerParts(flags)
 	flags.DefineCheck(&a.checkOptions)
 	flags.StringVar(&a.LogFormat, "log", "text", "log `format`: text or json")

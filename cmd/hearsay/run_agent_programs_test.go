@@ -95,7 +95,7 @@ func TestAllProgramsCleanUpWhenTheAgentStops(t *testing.T) {
 	testenv.Long(t)
 	s := stage(t.TempDir())
 	kinds := map[string]string{"handle": "name: m,", "on-event": "", "on-key": "", "on-message": "topic: t,", "health-check": "name: c, interval: 1h,"}
-	args := []string{"-kv", "-leave-timeout", "100ms", "-set", "agent.program_grace=" + hung}
+	args := []string{"-kv", ephemeralKV, "-leave-timeout", "100ms", "-set", "agent.program_grace=" + hung}
 	for kind, fields := range kinds {
 		program := s.script(t, kind, fmt.Sprintf("trap 'sleep 0.05; reach %s.clean; exit' TERM; reach %[1]s.begun; await never", kind))
 		args = append(args, "-"+kind, fmt.Sprintf("{%s timeout: %s, program: %s}", fields, hung, program))
@@ -140,7 +140,7 @@ func TestHandlerFinishesAfterStoppingItsAgent(t *testing.T) {
 func TestFailedRunsShowOutputButNoArguments(t *testing.T) {
 	testenv.Long(t)
 	h, fail := thisHost(), stage(t.TempDir()).script(t, "fail", "echo step 7; echo broken >&2; exit 3")
-	a := spawnAlone(t, "-kv", "-log-level", "debug",
+	a := spawnAlone(t, "-kv", ephemeralKV, "-log-level", "debug",
 		"-handle", "m="+fail, "-on-event", fail, "-on-key", "k="+fail, "-on-message", "t="+fail, "-health-check", "c="+fail)
 	requireAll(t, h.requireFailure(t, exitFailure, "failed", "call", "m", "-timeout", hung), "exit code 3: broken; output: step 7")
 	for _, kind := range []string{"handler", "event handler", "key handler", "message handler"} {
@@ -163,7 +163,7 @@ func TestConfigurationErrorsHaveNoArguments(t *testing.T) {
 			for _, form := range []string{
 				"./x %s", "./x --token=%s", "./x -p %s --a=b", "name=./x %s", "name=TOKEN=%s ./x", "name=./x '%s", "name=./x %s | y", "{program: ./x %s",
 			} {
-				code, _, errs := h.invoke(t, "agent", "-check", "-id", "a", "-kv", flag, fmt.Sprintf(form, secretArgument))
+				code, _, errs := h.invoke(t, "agent", "-check", "-id", "a", "-kv", ephemeralKV, flag, fmt.Sprintf(form, secretArgument))
 				if requireNoSecret(t, errs); code != daemon.ExitConfig {
 					t.Errorf("%s %s: exit code %d", flag, form, code)
 				}
@@ -175,7 +175,7 @@ func TestConfigurationErrorsHaveNoArguments(t *testing.T) {
 func TestKeyHandlersNeedAStoreAndEncryption(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		h.requireFailure(t, daemon.ExitConfig, "start it with -kv", "agent", "-check", "-id", "a", "-on-key", "k=true")
-		h.requireFailure(t, daemon.ExitConfig, "could run the handlers", "agent", "-check", "-id", "a", "-on-key", "k=true", "-kv", "-insecure")
+		h.requireFailure(t, daemon.ExitConfig, "could run the handlers", "agent", "-check", "-id", "a", "-on-key", "k=true", "-kv", ephemeralKV, "-insecure")
 	})
 }
 
@@ -184,7 +184,7 @@ func TestReloadAddsAKeyHandler(t *testing.T) {
 	h, s := thisHost(), stage(t.TempDir())
 	s.write(t, "node.yaml", "cluster: test")
 	t.Setenv(adminVariable, socketIn(t, "a"))
-	a, _ := spawnCommand(t, "agent", "-kv", "-listen", "127.0.0.1:0", "-config", filepath.Join(string(s), "node.yaml"))
+	a, _ := spawnCommand(t, "agent", "-kv", ephemeralKV, "-listen", "127.0.0.1:0", "-config", filepath.Join(string(s), "node.yaml"))
 	a.await(t, "agent joined")
 	s.write(t, "node.yaml", "cluster: test\nagent: {on_key: [{key: motd, input: value, program: tee motd.txt}]}")
 	requireAll(t, h.mustRun(t, "reload", "-timeout", hung), "changed: agent.on_key")

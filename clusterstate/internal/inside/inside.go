@@ -31,6 +31,8 @@ type Store interface {
 type Options struct {
 	// File stands in for the file that Config.File names, for clusterstatetest.
 	File *logfile.Memory
+	// WriteRefusal is nil, or the error of every local write. The store still replicates those of other members.
+	WriteRefusal error
 	// Detached replaces the node, for lawtest.
 	Detached *Detached
 }

@@ -9,12 +9,17 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
 // StorePart is the part of the agent for cluster state.
 type StorePart struct {
+	// ReadsWithoutFile makes a member that has no file, and is not declared ephemeral, refuse its writes in place of its start. That
+	// suits a kind whose cluster state is on by default, and may never be used.
+	ReadsWithoutFile bool
+
 	isOn   bool
 	config clusterstate.Config
 	// advisedMemory is 0, or the limit for a state that is not larger yet.
@@ -32,9 +37,9 @@ func (s *StorePart) Prepare(c *Config) error {
 	case c.Agent.Store.IsOn && c.Node.Observer:
 		return errors.New("-kv: an observer cannot replicate cluster state: omit -kv, or the observer setting")
 	case c.Agent.Store.IsOn:
-		return nil
+		return s.requireFile(c)
 	}
-	for _, key := range []string{"agent.kv_file", "agent.kv_memory"} {
+	for _, key := range []string{"agent.kv_file", "agent.kv_memory", settings.EphemeralStoreKey} {
 		if _, isUsed := c.Options.Names.Shorthand(key); isUsed {
 			return Usagef("-kv-file and -kv-memory require -kv")
 		}
@@ -42,6 +47,23 @@ func (s *StorePart) Prepare(c *Config) error {
 			return fmt.Errorf("%s has no effect without cluster state: add -kv, or set agent.kv to true", key)
 		}
 	}
+	return nil
+}
+
+// errNoStoreFile keeps a restart from emptying the store without a word.
+var errNoStoreFile = errors.New("cluster state needs a directory that outlasts a restart: add -data-dir /var/lib/hearsay; " +
+	"or add -set " + settings.EphemeralStoreKey + "=true, and accept that the state is lost when all members have stopped")
+
+func (s *StorePart) requireFile(c *Config) error {
+	if c.Files.kv != "" || c.Agent.Store.IsEphemeral {
+		return nil
+	}
+	if !s.ReadsWithoutFile {
+		return fmt.Errorf("-kv: %w", errNoStoreFile)
+	}
+	options := private.Of(&s.config)
+	options.WriteRefusal = fmt.Errorf("a write to %w", errNoStoreFile)
+	private.Set(&s.config, options)
 	return nil
 }
 

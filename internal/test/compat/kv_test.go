@@ -20,14 +20,16 @@ import (
 // loads everything from the others. At the end, each version must read the files that the other has written.
 func testStateUpgrade(c *cluster, released, today version) {
 	ids := nodeIDs[:3]
-	useFilesOf := func(id string) {
+	useFilesOf := func(id string, v version) {
 		c.flags = []string{"-kv", "-changes-file", filepath.Join(c.folder, id+".changes")}
 		if id != "n3" {
 			c.flags = append(c.flags, "-kv-file", filepath.Join(c.folder, id+".db"))
+		} else if v.name == today.name { // the upgrade step
+			c.flags = append(c.flags, "-set", "agent.kv_ephemeral=true")
 		}
 	}
 	for _, id := range ids {
-		useFilesOf(id)
+		useFilesOf(id, released)
 		c.start(id, released, today, anyPort).operate("state", "set", "labels.kept=by-"+id)
 	}
 	c.check()
@@ -35,8 +37,8 @@ func testStateUpgrade(c *cluster, released, today version) {
 	steps := []struct{ own, other version }{{today, released}, {released, today}}
 	for _, step := range steps {
 		for i, id := range ids {
-			useFilesOf(id)
-			// Without -wait, only the stop makes sure that these changes reach the others.
+			useFilesOf(id, step.own)
+			// Without -wait, only the stop makes sure that these changes reach all others.
 			c.agents[id].operate("kv", "set", "last", id+step.own.name, "-for", "24h")
 			c.agents[id].operate("kv", "remove", "removed")
 			sum += c.agents[ids[(i+1)%len(ids)]].addDuring(func() { c.replace(id, step.own, step.other) })
@@ -53,7 +55,7 @@ func testStateUpgrade(c *cluster, released, today version) {
 		c.agents[id].leave()
 		delete(c.agents, id)
 	}
-	useFilesOf("n1")
+	useFilesOf("n1", today)
 	for _, step := range steps {
 		c.agents["n1"].operate("kv", "set", "last", step.own.name)
 		c.replace("n1", step.own, step.other)

@@ -22,7 +22,8 @@ import (
 
 const (
 	// servingFlags make an agent give all the answers that a client asks for. backendFlags put it into these answers.
-	servingFlags = " -kv -dns 8600 -metrics 127.0.0.1:9746 -placement shards=1,role=web -on-event 'service=http,available,input=lines: ./count'"
+	servingFlags = " -kv -set agent.kv_ephemeral=true -dns 8600 -metrics 127.0.0.1:9746 -placement shards=1,role=web" +
+		" -on-event 'service=http,available,input=lines: ./count'"
 	backendFlags = " -set roles=web -set services=http=8080"
 	// countScript is the event handler. It notes the number of backends in each run.
 	countScript = "#!/bin/sh\ngrep -c ^member >>counts || true\n"

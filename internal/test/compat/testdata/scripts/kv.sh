@@ -1,6 +1,6 @@
 # Scripts share values, which survive a restart.
 start 1 $patient -kv -kv-file n1.db
-start 2 $patient -kv
+start 2 $patient -kv $(changed 'agent.kv_ephemeral' '' '-set agent.kv_ephemeral=true')
 exits 0 on 1 wait -members 2
 
 exits 0 on 1 kv set colour green
