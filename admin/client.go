@@ -40,7 +40,7 @@ type Client struct {
 	// during KVChanges. A stale node responds with its last good data.
 	// The function runs on the request's goroutine. Set it before the first request.
 	OnFreshness func(hearsay.Freshness)
-	// OnWarning, if not nil, receives the node's warning about a Publish or ReleaseLock that has succeeded. The text is for people.
+	// OnWarning, if not nil, receives the node's warning about a ReleaseLock that has succeeded. The text is for people.
 	// The function runs on the request's goroutine. Set it before the first request.
 	OnWarning func(text string)
 

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -40,8 +39,6 @@ type handler struct {
 	imports places
 	// largeBody has capacity 1, and contains a token while a request with a large body is served (body.go).
 	largeBody chan struct{}
-	// logUnannounced logs unannouncedWarning once, because messages may be frequent.
-	logUnannounced sync.Once
 
 	lender                    lending.Lender
 	lockWaiters, lockRenewals places

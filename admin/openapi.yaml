@@ -1002,7 +1002,7 @@ paths:
     post:
       operationId: publish
       summary: Publish a message to a topic
-      description: Without wait, the first message of a process waits for up to 1 s (3 s in a large cluster) until all members know that it publishes. The header Hearsay-Timeout, such as 500ms, limits that to half of its value.
+      description: Without wait, the first messages of a process wait for up to 10 s until all members know that it publishes, and are unconfirmed for as long as they do not. The header Hearsay-Timeout, such as 500ms, limits that wait to half of its value.
       x-read-only: false
       x-errors: [observer, ended, refused, busy, timeout, unconfirmed]
       requestBody:
@@ -1025,10 +1025,7 @@ paths:
           description: The node has queued the message. With wait, so have all live subscribers.
           content:
             application/json:
-              schema:
-                type: object
-                properties:
-                  warning: {description: "Not all members have confirmed that the node publishes, so its end could lose the message without a notice.", type: string}
+              schema: {$ref: "#/components/schemas/Empty"}
               example: {}
         default: {$ref: "#/components/responses/Error"}
 

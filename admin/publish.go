@@ -70,16 +70,6 @@ type publishRequest struct {
 	clientTimeout time.Duration
 }
 
-// publishAnswer is the answer of /v1/publish.
-type publishAnswer struct {
-	// Warning is for people, and usually empty.
-	Warning string `json:"warning,omitempty"`
-}
-
-const unannouncedWarning = "the message is queued, but not all members have confirmed that this node publishes: " +
-	"if it ends now, subscribers may get neither the message nor a notice; " +
-	"run hearsay doctor, and set agent.publisher on agents that publish"
-
 const sizeRemedy = "publish a key by which subscribers fetch the data"
 
 // value returns what the request publishes.
@@ -121,28 +111,28 @@ func (h *handler) publish(ctx context.Context, body *publishRequest) (any, error
 		defer release()
 	}
 	err = h.publishValue(ctx, t, value, wait)
+	if err == nil && wait == 0 { // after a wait, the subscribers have the message
+		err = h.awaitAnnouncement(ctx, body.clientTimeout)
+	}
 	if err != nil || h.Logger.Enabled(ctx, slog.LevelDebug) { // messages may be frequent, large or secret
 		h.logChange("publish", map[string]any{"topic": body.Topic, "bytes": len(value)}, err)
 	}
-	if err != nil || wait > 0 { // a subscriber that has the message knows its publisher
-		return publishAnswer{}, err
-	}
-	return publishAnswer{h.announcementWarning(ctx, body.clientTimeout)}, nil
+	return empty{}, err
 }
 
-// announcementWarning waits briefly until all members know that the node publishes, and returns "" if they do. It leaves a client
-// half of its timeout, so that the wait cannot make the request fail.
-func (h *handler) announcementWarning(ctx context.Context, clientTimeout time.Duration) string {
+// awaitAnnouncement waits until all members know that the node publishes. Until then, its end would lose a message without a notice.
+// It leaves a client half of its timeout, so that the client learns the cause of a failure.
+func (h *handler) awaitAnnouncement(ctx context.Context, clientTimeout time.Duration) error {
 	if clientTimeout > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, clientTimeout/2)
 		defer cancel()
 	}
-	if topics.AwaitAdvertSpread(ctx, h.node) {
-		return ""
+	if topics.AwaitAdvertSpread(ctx, h.node, h.RequestTimeout) {
+		return nil
 	}
-	h.logUnannounced.Do(func() { h.Logger.Warn(unannouncedWarning, "node", h.node.ID()) })
-	return unannouncedWarning
+	return newError(CodeUnconfirmed, "the message is queued and may still arrive, but not all members have confirmed that this node "+
+		"publishes, so its end could lose the message without a notice: hearsay doctor says whom it cannot reach")
 }
 
 func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte, wait time.Duration) error {
@@ -167,12 +157,9 @@ func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte
 // With a wait of 0, it returns when the node has queued the message. Otherwise the node waits up to that long until all
 // live subscribers have queued it. If they have not, the error has CodeUnconfirmed, and the message may still arrive.
 //
-// Without a wait, a process's first message also waits briefly until all members know that it publishes. For as long as
-// they do not, OnWarning is called: subscribers would not learn of the loss if the node ended.
+// Without a wait, a process's first messages also wait until all members know that it publishes, because subscribers would otherwise
+// get no notice if it ended. For as long as they do not, the error has CodeUnconfirmed too.
 func (c *Client) Publish(ctx context.Context, topic string, payload []byte, wait time.Duration) error {
-	var answer publishAnswer
 	body := publishRequest{Topic: topic, payloadForms: payloadForms{Base64: payload}, Wait: duration(wait)}
-	err := c.post(ctx, "/v1/publish", body, &answer)
-	c.warn(answer.Warning)
-	return err
+	return c.post(ctx, "/v1/publish", body, nil)
 }

@@ -134,7 +134,7 @@ func TestInvalidMessagesAreRefused(t *testing.T) {
 	})
 }
 
-func TestPublishWarnsWhileItsAnnouncementIsUnconfirmed(t *testing.T) {
+func TestPublishFailsWhileItsAnnouncementIsUnconfirmed(t *testing.T) {
 	for _, cutOffFor := range []time.Duration{0, 5 * time.Second, time.Minute} {
 		testenv.Virtual(t, func(t *testing.T) {
 			others, firewall := cluster(t, "a", "b"), new(memnet.Firewall)
@@ -143,15 +143,17 @@ func TestPublishWarnsWhileItsAnnouncementIsUnconfirmed(t *testing.T) {
 				Transport: udp.Config{Conn: firewall.Guard(testnode.Socket(t)), Insecure: true},
 			})
 			time.Sleep(10 * time.Second)
-			publish := func(client *Client, timeout, longest time.Duration, wantsWarning bool) {
+			publish := func(client *Client, timeout, longest time.Duration, isUnconfirmed bool) {
 				t.Helper()
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
-				hasWarned, began := false, time.Now()
-				client.OnWarning = func(string) { hasWarned = true }
-				must(t, client.Publish(ctx, "t", nil, 0))
-				if took := time.Since(began); hasWarned != wantsWarning || took > longest {
-					t.Errorf("cut off for %v: the publish takes %v, and warns: %v", cutOffFor, took, hasWarned)
+				began := time.Now()
+				err := client.Publish(ctx, "t", nil, 0)
+				if !isUnconfirmed {
+					must(t, err)
+				}
+				if took := time.Since(began); isCode(err, CodeUnconfirmed) != isUnconfirmed || took > longest {
+					t.Errorf("cut off for %v: the publish takes %v, and gives: %v", cutOffFor, took, err)
 				}
 			}
 			publish(clientOf(t, others[0]), time.Minute, time.Second, false)
@@ -160,7 +162,10 @@ func TestPublishWarnsWhileItsAnnouncementIsUnconfirmed(t *testing.T) {
 			firewall.Shut()
 			time.Sleep(cutOffFor)
 			publish(client, 100*time.Millisecond, 50*time.Millisecond, true)
-			publish(client, time.Minute, time.Second, true)
+			publish(client, time.Minute, DefaultRequestTimeout, true)
+			if err := client.Publish(t.Context(), "t", nil, time.Second); !isCode(err, CodeUnconfirmed) {
+				t.Errorf("cut off for %v: the publish with a wait gives: %v", cutOffFor, err)
+			}
 			time.Sleep(30 * time.Second)
 			publish(client, time.Minute, 0, true)
 			firewall.Open()

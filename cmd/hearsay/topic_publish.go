@@ -13,7 +13,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
-	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
@@ -27,8 +26,8 @@ func publishCommand(h host) *cobra.Command {
 message, or a notice that it may have missed some. Nothing is stored for later subscribers, and
 a topic without subscribers is not an error.
 
-Unless the agent has the setting agent.publisher, its first message waits briefly until all members
-know that it publishes. The command warns if they do not, and still succeeds.
+An agent's first message waits until all members know that it publishes. For as long as they do
+not, the exit code is 4, and the message may still arrive.
 
 PAYLOAD is up to 128 KiB of any bytes, or "-" to read them from standard input. It defaults to
 an empty message. If the agent's -schema declares the topic, the payload is JSON.`,
@@ -96,7 +95,6 @@ func (f *nodeFlags) publish(c *cobra.Command, name string, payload []byte, isWai
 		return err
 	}
 	defer node.Close()
-	node.OnWarning = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", terminal.Printable(text)) }
 	ctx, cancel := context.WithTimeoutCause(c.Context(), f.timeout, fmt.Errorf("not completed within %v", f.timeout))
 	defer cancel()
 	var wait time.Duration

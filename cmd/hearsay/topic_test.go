@@ -96,12 +96,12 @@ func TestAgentThatIsAnnouncedAtItsStartIsMissed(t *testing.T) {
 	})
 }
 
-func TestPublishWarnsOnAnAgentThatHasNotJoined(t *testing.T) {
+func TestPublishFailsOnAnAgentThatHasNotJoined(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		alone := h.begin(t, agentArgs(t, "a", "tcp://127.0.0.1:8001", []string{"-join", "127.0.0.1:1"})...)
 		alone.await(t, "agent started")
 		code, _, stderr := h.invoke(t, "publish", "deploy", "v1", "-timeout", "500ms", "-admin", "tcp://127.0.0.1:8001")
-		if code != exitDone || !strings.Contains(stderr, "neither the message nor a notice") {
+		if code != exitNotConverged || !strings.Contains(stderr, "without a notice") {
 			t.Errorf("exit code %d, %s", code, stderr)
 		}
 	})
