@@ -73,7 +73,7 @@ func (g *Group) otherNodeFileFinding(kind string) *hearsay.Finding {
 	return g.finding(kind,
 		fmt.Sprintf("does not vote, because %s belongs to the member %.64q, whose quorum may need it",
 			d.file.Path, d.otherNodeLog.Identity.Member),
-		fmt.Sprintf("if the node ID or host name has changed, set node_id to %.64q, and restart; an agent without node_id does that "+
-			"at each start with -set agent.keep_node_id=true; if the disk is a clone, delete the file, and restart",
+		fmt.Sprintf("if the node ID or host name has changed, set node_id to %.64q, and restart; "+
+			"if the disk is a clone, delete the file, and restart",
 			d.otherNodeLog.Identity.Member))
 }

@@ -125,6 +125,17 @@ func (r *fieldRig) request(url, token, body string) string {
 	return fmt.Sprintf("%d %s", answer.StatusCode, text)
 }
 
+func TestFieldWritesWithoutAFileAreConfirmedByAnotherMember(t *testing.T) {
+	withFieldRig(t, func(r *fieldRig) {
+		s := r.service("s", controlFields)
+		r.want("set Control.flags a true", exitDone)
+		_ = s.node.Close()
+		for _, line := range []string{"set Control.flags b true", "add Control.signups 1", "remove Control.flags a"} {
+			r.want(line+" -timeout 100ms", exitNotConverged, "is not undone")
+		}
+	})
+}
+
 func TestFieldCommands(t *testing.T) {
 	for _, through := range []string{"agent", "service"} {
 		t.Run(through, func(t *testing.T) {

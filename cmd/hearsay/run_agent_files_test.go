@@ -70,7 +70,9 @@ func TestDataDirFindsTheFilesOfSingleSettings(t *testing.T) {
 func TestAgentStartsFromAClonedDataDir(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		dir := t.TempDir()
-		h.fillFiles(t, "-data-dir", dir)
+		a := h.startKV(t, "a", "-data-dir", dir, "-set", "labels=rack=r17")
+		h.mustRun(t, "leave", "-admin", a.address)
+		a.requireEnd(t, exitDone)
 		h.requireFailure(t, daemon.ExitConfig, "the log above has 2", agentArgs(t, "b", anyPort, []string{"-check", "-strict", "-data-dir", dir})...)
 		requireFiles(t, dir, "changes.json kv.db node.state")
 

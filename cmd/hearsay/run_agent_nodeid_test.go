@@ -57,14 +57,13 @@ func TestAgentsKeepTheirQuorumUnderNewHostNames(t *testing.T) {
 		run("-id old0", "-id old1", "-id old2")
 		run(keepNodeID, keepNodeID, keepNodeID)
 
-		// Without the setting the quorum is lost, and the state files get the new IDs. Each remedy of the finding brings it back.
-		renamed := h.startContainers(t, volumes, "-id new0", "-id new1", "-id new2")
-		time.Sleep(time.Minute)
-		_, report, _ := h.invoke(t, "doctor", "-admin", renamed[0].address)
-		requireAll(t, unaligned(report), `set node_id to "old0"`)
-		remedy := regexp.MustCompile(`-set agent\.\w+=\w+`).FindString(unaligned(report))
-		killContainers(t, renamed...)
-		run(remedy, "-id old1", "-id old2 "+remedy)
+		// Without the setting the quorum would be lost. Each remedy of the refusal keeps it.
+		for _, flags := range []string{"-expect 3", "-expect 3 -id new0", "-expect 1"} {
+			h.requireFailure(t, daemon.ExitConfig, "give -id old0", containerArgs(volumes[0], flags)...)
+		}
+		_, _, refusal := h.invoke(t, containerArgs(volumes[1], "-expect 3")...)
+		remedy := regexp.MustCompile(`-set agent\.\w+=\w+`).FindString(refusal)
+		run(remedy, regexp.MustCompile(`-id \w+ -set cluster=\w+`).FindString(refusal), "-id old2 "+remedy)
 
 		for _, volume := range volumes {
 			if err := os.WriteFile(filepath.Join(volume, daemon.StateFileName), []byte("{damaged"), 0o600); err != nil {
@@ -72,6 +71,45 @@ func TestAgentsKeepTheirQuorumUnderNewHostNames(t *testing.T) {
 			}
 		}
 		run(keepNodeID, keepNodeID, keepNodeID)
+	})
+}
+
+func TestNewHostNameDropsNoDrainAndNoService(t *testing.T) {
+	for _, change := range []string{"health unhealthy", "service set web=8080"} {
+		inBubble(t, func(t *testing.T, h host) {
+			volume := t.TempDir()
+			start := func(flags string) agentUnderTest { return awaitAgent(t, h.begin(t, containerArgs(volume, flags)...)) }
+			a := start("-id old")
+			h.mustRun(t, append(strings.Fields(change), "-admin", a.address)...)
+			killContainers(t, a)
+
+			for _, remedy := range []string{"-id old -set cluster=hearsay", keepNodeID, "cloned disk, delete the file"} {
+				h.requireFailure(t, daemon.ExitConfig, remedy, containerArgs(volume, "")...)
+			}
+			requireFiles(t, volume, "changes.json node.state")
+			a = start(keepNodeID)
+			shown := h.mustRun(t, "members", "-json", "-admin", a.address)
+			if !strings.Contains(shown, "unhealthy") && !strings.Contains(shown, "8080") {
+				t.Errorf("after %q, the member is %s", change, shown)
+			}
+			killContainers(t, a)
+
+			if err := os.Remove(filepath.Join(volume, "changes.json")); err != nil {
+				t.Fatal(err)
+			}
+			start("-id clone")
+		})
+	}
+}
+
+func TestClusterOfOneKeepsItsVoteUnderANewHostName(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		volume := t.TempDir()
+		for _, flags := range []string{"-expect 1 -id old", "-expect 1"} {
+			a := awaitAgent(t, h.begin(t, containerArgs(volume, flags)...))
+			h.awaitQuorum(t, a.address)
+			killContainers(t, a)
+		}
 	})
 }
 

@@ -75,13 +75,13 @@ func TestStoreFitsTheMemoryLimit(t *testing.T) {
 		h.MemoryLimit, h.SetHeapLimit = limit.Load, heap.Swap
 		t.Setenv("GOMEMLIMIT", "")
 		limit.Store(512 << 20)
-		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "257MiB")
-		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "129MiB")
-		if code, _, log := h.invoke(t, "agent", "-check", "-strict", "-kv", "-kv-memory", "128MiB"); code != exitDone || strings.Contains(log, "WARN") {
+		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", ephemeralKV, "-kv-memory", "257MiB")
+		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", ephemeralKV, "-kv-memory", "129MiB")
+		if code, _, log := h.invoke(t, "agent", "-check", "-strict", "-kv", ephemeralKV, "-kv-memory", "128MiB"); code != exitDone || strings.Contains(log, "WARN") {
 			t.Errorf("the remedy fails: %s", log)
 		}
 		limit.Store(8 << 20) // for a store of 1 MiB
-		a := h.startAgent(t, "a", "-kv")
+		a := h.startAgent(t, "a", "-kv", ephemeralKV)
 		for i := range 21 {
 			code, _, errs := h.invoke(t, "kv", "set", strconv.Itoa(i), strings.Repeat("x", 50_000), "-admin", a.address)
 			if (code == exitDone) != (i < 20) {
@@ -125,7 +125,7 @@ func TestDefaultStoreLeavesRoomForCatchingUpUnlessItIsLarger(t *testing.T) {
 		}
 		withFile := h.startAgent(t, "a", "-kv", "-data-dir", dir)
 		withFile.await(t, "raise that limit to 144MiB")
-		empty := h.startAgent(t, "b", "-kv", "-join", withFile.bound)
+		empty := h.startAgent(t, "b", "-kv", ephemeralKV, "-join", withFile.bound)
 		empty.await(t, "raise that limit to 144MiB")
 		fill(empty, 36)
 	})

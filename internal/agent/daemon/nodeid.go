@@ -9,14 +9,17 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 // Votes and replicas belong to a node ID, whose default, the host name, changes with a new container or when a directory moves
 // to another host. This file carries out agent.keep_node_id, which takes the ID from the data directory. Each kind of daemon
-// calls KeepNodeID in Kind.Complete, so a start, a check and a reload all find the same ID.
+// calls KeepNodeID in Kind.Complete, so a start, a check and a reload all find the same ID. A start under another ID
+// is refused if it would drop a vote.
 
 const (
 	// maxNodeIDBytes is the limit of the setting node_id.
@@ -98,6 +101,24 @@ func (c *Config) voteOwner() string {
 		return ""
 	}
 	return nodecore.VoteOwner(dir, c.Settings.Node.Cluster)
+}
+
+// refuseToDropVote returns an error if the quorum file in dir belongs to another node ID. The only voter of a cluster of one loses
+// nothing, because package quorum continues its vote under the new ID.
+func (c *Config) refuseToDropVote(dir string) error {
+	owner := nodecore.VoteOwner(dir, c.Node.Cluster)
+	if owner == "" || owner == c.Node.NodeID || c.isClusterOfOne() {
+		return nil
+	}
+	refusal := wording.FileOfOtherNode{Path: filepath.Join(dir, logfile.QuorumName), Content: "the vote", Cluster: c.Node.Cluster, NodeID: owner}
+	return c.HostProblem(refusal, "node_id", "data_dir", expectKey, quorumDirKey, settings.KeepNodeIDKey)
+}
+
+// isClusterOfOne reports whether a candidate neither expects, seeks nor remembers another member.
+func (c *Config) isClusterOfOne() bool {
+	last, _ := ReadLastRun(c.Files.State)
+	seeksOthers := len(c.Settings.Node.Seeds) > 0 || c.Settings.SeedsFile != ""
+	return c.Agent.Quorum.Expect == 1 && !seeksOthers && len(last.Peers) == 0
 }
 
 // dependsOnID reports whether the name of a file changes with the node ID.

@@ -42,7 +42,10 @@ func checkQuorumFile(c *Config) error {
 		c.Node.Logger.Warn("the quorum file is damaged, so a start sets it aside, and the member rejoins without its vote; keep the other voters running", "file", name)
 		return nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.refuseToDropVote(dir)
 }
 
 // Check finds out whether this user can write the vote.

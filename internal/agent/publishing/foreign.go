@@ -5,12 +5,29 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
-// foreignFile is a changes file that belongs to another node, as on a cloned host. The zero value stands for none.
+// refuseToDrop returns an error if the content of another node's file has changes. That node may be this one under a new host name.
+// Renewals do not count, because a check without one does not pass.
+func (c content) refuseToDrop(path string) error {
+	changes := c.Published.differences(c.Configured)
+	if c.Health != hearsay.HealthUnreported || len(c.ServiceHealth) > 0 {
+		changes = slices.Insert(changes, 0, "reported health")
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	what := fmt.Sprintf("the changes (%.200s)", strings.Join(changes, ", "))
+	return wording.FileOfOtherNode{Path: path, Content: what, Cluster: c.Cluster, NodeID: c.NodeID}
+}
+
+// foreignFile is the file of another node that has no changes, as on a cloned host. The zero value stands for none.
 type foreignFile struct {
 	owner string
 	// renamedTo is empty while the file has the place of the own one.

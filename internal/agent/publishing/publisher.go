@@ -55,6 +55,9 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 		return nil, err
 	}
 	if kept.owner() != p.state.owner() {
+		if err := kept.refuseToDrop(path); err != nil {
+			return nil, err
+		}
 		log.Warn("changes file of another node: the agent will rename it, and start without it",
 			"file", path, "owner", kept.owner(), "finding", findingSetAside)
 		p.foreign.owner = kept.owner()

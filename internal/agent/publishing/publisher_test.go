@@ -144,10 +144,31 @@ func TestRefusedChangeHasNoEffectAndUnsavedOneHas(t *testing.T) {
 	})
 }
 
-func TestFileOfAnotherNodeIsSetAside(t *testing.T) {
+func TestChangesOfAnotherNodeAreNotDropped(t *testing.T) {
+	for change, want := range map[string]string{
+		`"health": "unhealthy"`:                      "reported health",
+		`"service_health": {"http": "unhealthy"}`:    "reported health",
+		`"published": {"services": {"grpc": "90"}}`:  "services.grpc",
+		`"configured": {"services": {"http": "80"}}`: "services.http",
+		`"published": {"labels": {"rack": "7"}}`:     "labels.rack",
+	} {
+		testenv.Virtual(t, func(t *testing.T) {
+			path, foreign := filepath.Join(t.TempDir(), "changes"), `{"format": "hearsay-changes", "version": 1, "cluster": "test", "node_id": "old", `+change+"}"
+			must(t, os.WriteFile(path, []byte(foreign), 0o600))
+			_, err := Open(path, configured(t), slog.New(slog.DiscardHandler))
+			if err == nil || !strings.Contains(err.Error(), want) || readText(t, path) != foreign {
+				t.Errorf("%s: Open gives %v, or has changed the file", change, err)
+			}
+		})
+	}
+}
+
+func TestFileOfAnotherNodeWithoutChangesIsSetAside(t *testing.T) {
+	const unchanged = `{"format": "hearsay-changes", "version": 1, "cluster": "test", "node_id": "a",
+		"configured": {"roles": ["db"]}, "published": {"roles": ["db"]}}`
 	for _, name := range []string{`"a"`, `"test"`} {
 		testenv.Virtual(t, func(t *testing.T) {
-			path, foreign := filepath.Join(t.TempDir(), "changes"), strings.Replace(readText(t, "testdata/version1.json"), name, `"other"`, 1)
+			path, foreign := filepath.Join(t.TempDir(), "changes"), strings.Replace(unchanged, name, `"other"`, 1)
 			must(t, os.WriteFile(path, []byte(foreign), 0o600))
 			p, _ := start(t, path, configured(t))
 			requireShown(t, p, "[{http:80}] map[old:1 shard:1] [web] 1.0")
