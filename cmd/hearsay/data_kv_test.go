@@ -102,9 +102,7 @@ func TestKVNeedsAFileUnlessItIsEphemeral(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		t.Chdir(t.TempDir())
 		for _, flags := range []string{"-kv", "-kv -check", "-set agent.kv=true -set state_file=state", "-kv -expect 1 -set agent.quorum.ephemeral=true"} {
-			for _, remedy := range []string{"add -data-dir", "add -set agent.kv_ephemeral=true"} {
-				h.requireFailure(t, daemon.ExitConfig, remedy, agentArgs(t, "a", anyPort, strings.Fields(flags))...)
-			}
+			h.requireRefusal(t, agentArgs(t, "a", anyPort, strings.Fields(flags)), "add -data-dir", "add -set agent.kv_ephemeral=true")
 		}
 		for _, remedy := range []string{"-data-dir=data", "-kv-file=kv.db", ephemeralKV} {
 			h.mustRun(t, agentArgs(t, "a", anyPort, []string{"-check", "-strict", "-log-level", "error", "-kv", remedy})...)

@@ -32,6 +32,15 @@ func (h host) startContainers(t *testing.T, volumes []string, flags ...string) (
 	return agents
 }
 
+// requireRefusal is requireFailure for an agent that would otherwise run for ever. It returns the log.
+func (h host) requireRefusal(t *testing.T, args []string, texts ...string) string {
+	t.Helper()
+	r := h.begin(t, args...)
+	r.requireEnd(t, daemon.ExitConfig)
+	requireAll(t, r.errs.String(), texts...)
+	return r.errs.String()
+}
+
 func killContainers(t *testing.T, agents ...agentUnderTest) {
 	t.Helper()
 	time.Sleep(10 * time.Second)
@@ -59,9 +68,9 @@ func TestAgentsKeepTheirQuorumUnderNewHostNames(t *testing.T) {
 
 		// Without the setting the quorum would be lost. Each remedy of the refusal keeps it.
 		for _, flags := range []string{"-expect 3", "-expect 3 -id new0", "-expect 1"} {
-			h.requireFailure(t, daemon.ExitConfig, "give -id old0", containerArgs(volumes[0], flags)...)
+			h.requireRefusal(t, containerArgs(volumes[0], flags), "has the vote", "give -id old0", "delete the file")
 		}
-		_, _, refusal := h.invoke(t, containerArgs(volumes[1], "-expect 3")...)
+		refusal := h.requireRefusal(t, containerArgs(volumes[1], "-expect 3"))
 		remedy := regexp.MustCompile(`-set agent\.\w+=\w+`).FindString(refusal)
 		run(remedy, regexp.MustCompile(`-id \w+ -set cluster=\w+`).FindString(refusal), "-id old2 "+remedy)
 
@@ -83,9 +92,7 @@ func TestNewHostNameDropsNoDrainAndNoService(t *testing.T) {
 			h.mustRun(t, append(strings.Fields(change), "-admin", a.address)...)
 			killContainers(t, a)
 
-			for _, remedy := range []string{"-id old -set cluster=hearsay", keepNodeID, "cloned disk, delete the file"} {
-				h.requireFailure(t, daemon.ExitConfig, remedy, containerArgs(volume, "")...)
-			}
+			h.requireRefusal(t, containerArgs(volume, ""), "-id old -set cluster=hearsay", keepNodeID, "cloned disk, delete the file")
 			requireFiles(t, volume, "changes.json node.state")
 			a = start(keepNodeID)
 			shown := h.mustRun(t, "members", "-json", "-admin", a.address)
