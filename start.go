@@ -1,7 +1,6 @@
 package hearsay
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +34,6 @@ import (
 //		Transport: udp.Config{Listen: netip.MustParseAddrPort("[::]:7946"), Insecure: true},
 //		Seeds:     []string{"gossip.example.com:7946"},
 //		DataDir:   "/var/lib/shop", // for the files of the node and its libraries
-//		Logger:    slog.Default(),  // says why the node cannot join
 //	})
 //	if err != nil {
 //		return err
@@ -65,8 +63,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Seed == ([2]uint64{}) {
 		cfg.Seed = [2]uint64{secureRand.Uint64(), secureRand.Uint64()}
 	}
-	cfg.Logger = logqueue.Wrap(cfg.Logger)
-	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	log := logqueue.Wrap(cfg.Logger)
 	resolver, err := cfg.resolver()
 	if err != nil {
 		return nil, err
@@ -81,7 +78,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		Cluster:    cfg.Cluster,
 		WireMin:    transport.MinWireVersion,
 		WireMax:    transport.MaxWireVersion,
-		Logger:     cfg.Logger,
+		Logger:     log,
 		Advertised: advertised.On,
 		FilePrefix: cfg.filePrefix(),
 	})
@@ -121,7 +118,7 @@ func (c Config) openError(err error) error {
 // It accepts a missing DataDir, and does not find out whether Start may create it.
 func (c Config) CheckFiles() error {
 	c = c.withDefaults()
-	err := nodefiles.CheckState(c.files(), cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
+	err := nodefiles.CheckState(c.files(), c.Logger)
 	for _, opener := range append([]transport.Opener{c.Transport}, c.AdditionalTransports...) {
 		if files, ok := opener.(interface {
 			CheckFiles(transport.LocalNode) error
@@ -180,7 +177,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		targets = n.seeds.RouteTargets(ctx, file.Peers)
 	}
 	addresses := address.New(address.System{}, networks, targets)
-	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.AtStart(), LogsFindings: cfg.Logger != nil}
+	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.AtStart(), LogsFindings: cfg.hasLog()}
 	core.StartAloneAfter = cfg.StartAloneAfter
 	if n.core, err = nodecore.New(core, n.driver()); err != nil {
 		return nil, fmt.Errorf("hearsay: %w", errortext.Cause(err))
@@ -207,7 +204,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 // begin starts the goroutines of the node. When it returns, the node has sent its first requests to join to its saved
 // members, and to its seeds if they are IP addresses.
 func (n *Node) begin(ctx context.Context) error {
-	if n.cfg.Logger != nil {
+	if n.cfg.hasLog() {
 		n.startLog()
 	}
 	if n.file.HasPath() {

@@ -110,7 +110,7 @@ reload: n3 has failed: the old configuration stays: unexpected end of JSON input
 func TestMembersCallEachOther(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	output, err := exec.CommandContext(testenv.Context(t), build(t, "calls")).CombinedOutput()
+	output, err := exec.CommandContext(testenv.Context(t), build(t, "calls")).Output()
 	if err != nil || string(output) != callsOutput {
 		t.Errorf("%v, output:\n%s", err, output)
 	}
@@ -119,7 +119,7 @@ func TestMembersCallEachOther(t *testing.T) {
 func TestCachesAreInvalidated(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	output, err := exec.CommandContext(testenv.Context(t), build(t, "invalidation")).CombinedOutput()
+	output, err := exec.CommandContext(testenv.Context(t), build(t, "invalidation")).Output()
 	if err != nil || string(output) != "all members read Ada Byron\nall members read Ada Lovelace\n" {
 		t.Errorf("%v, output:\n%s", err, output)
 	}

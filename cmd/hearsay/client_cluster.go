@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"os"
 	"slices"
@@ -222,6 +223,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Logger = slog.New(slog.DiscardHandler) // the command reports problems itself
 	node, err := c.host.Start(ctx, cfg)
 	err = c.names.Reword(err)
 	if e, ok := errors.AsType[*quic.CertificateError](err); ok && e.Field != "CRLFile" {

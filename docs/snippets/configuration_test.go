@@ -3,7 +3,6 @@ package snippets_test
 import (
 	"context"
 	"log"
-	"log/slog"
 	"net/netip"
 	"os"
 
@@ -18,7 +17,6 @@ func Example_configurationFile() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	settings.Node.Logger = slog.Default()
 	cfg, err := settings.Config()
 	if err != nil {
 		log.Fatal(err)

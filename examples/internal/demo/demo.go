@@ -49,12 +49,15 @@ type cluster struct {
 	hasMissedEvents bool
 }
 
+// silent is the log of the nodes. The demonstration lets one crash on purpose, and prints what the others see.
+var silent = slog.New(slog.DiscardHandler)
+
 // Main is the main function of a demonstration with the contents of a configuration file. It prints a line for each step, and
 // what the worker n1 prints.
 func Main(configuration []byte) {
 	isVerbose := flag.Bool("v", false, "also print the log of n1")
 	flag.Parse()
-	var logger *slog.Logger
+	logger := silent
 	if *isVerbose {
 		logger = slog.New(slog.NewTextHandler(os.Stdout, nil))
 	}
@@ -120,7 +123,7 @@ func (c *cluster) grow(ctx context.Context, settings *config.Settings) error {
 		if i == 0 {
 			address := c.nodes[id].LocalAddr().String()
 			c.print("n1 started the cluster at %s, over %s", address, settings.Transport)
-			settings.Node.Seeds, settings.Node.Logger, out = []string{address}, nil, io.Discard
+			settings.Node.Seeds, settings.Node.Logger, out = []string{address}, silent, io.Discard
 		} else {
 			c.print("%s joined", id)
 		}

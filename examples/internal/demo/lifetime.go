@@ -23,7 +23,7 @@ func UntilSignal(run func(context.Context) error) error {
 }
 
 // WaitJoined waits until a node has joined. Otherwise its error has the node's findings, because the nodes of a
-// demonstration have no log.
+// demonstration may have no log.
 func WaitJoined(ctx context.Context, node *hearsay.Node) error {
 	err := node.WaitJoined(ctx)
 	if err == nil {

@@ -130,7 +130,7 @@ func tryNode(ctx context.Context, cfg hearsay.Config) error {
 	}
 	cfg.Transport, cfg.AdditionalTransports = memory.Config{Network: network}, nil
 	cfg.Seeds, cfg.Resolver, cfg.AdvertiseBy = nil, nil, nil
-	cfg.DataDir, cfg.StateFile, cfg.Logger = "", "", nil
+	cfg.DataDir, cfg.StateFile, cfg.Logger = "", "", slog.New(slog.DiscardHandler)
 	node, err := hearsay.Start(ctx, cfg)
 	if err != nil {
 		return err

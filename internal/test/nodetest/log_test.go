@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -137,6 +139,30 @@ func TestUnresponsiveSeedIsLoggedOnce(t *testing.T) {
 			t.Errorf("logged %q", lines)
 		}
 		_ = n.Close()
+	})
+}
+
+// The test replaces the default logger, so it must not run in parallel with others.
+func TestNodeWithoutLoggerWarnsThroughTheDefault(t *testing.T) {
+	var j journal
+	defer log.SetFlags(log.Flags()) // slog.SetDefault also redirects package log
+	defer log.SetOutput(log.Writer())
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&j, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	testenv.Virtual(t, func(t *testing.T) {
+		open := openMemory(t, 10*time.Millisecond)
+		members := startAll(t, open, "a", "b")
+		start(t, hearsay.Config{NodeID: "lost", Cluster: cluster, Transport: open("lost"), Seeds: []string{"10.9.9.9:7"}})
+		after(time.Minute)
+		library := members[0].Logger().WithGroup("library")
+		library.Info("all is well")
+		library.Error("it has failed")
+		if len(j.lines("level=WARN", "node=lost", "seed not responding")) != 1 || len(j.lines("level=ERROR", "it has failed")) != 1 {
+			t.Errorf("the warning or the error is missing in %q", j.lines())
+		}
+		if lines := slices.Concat(j.lines("level=INFO"), j.lines("level=DEBUG")); len(lines) > 0 {
+			t.Errorf("logged %q", lines)
+		}
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -74,6 +75,7 @@ func (l *lab) transports(host int) (all []transport.Opener) {
 func (l *lab) start(host int) *hearsay.Node {
 	transports := l.transports(host)
 	n := must(hearsay.Start(context.Background(), hearsay.Config{
+		Logger: slog.New(slog.DiscardHandler),
 		NodeID: idOf(host), Cluster: clusterName, Transport: transports[0], AdditionalTransports: transports[1:],
 		Advertise: l.advertised(host), Seeds: []string{l.advertised(1).String()},
 	}))

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -58,6 +59,7 @@ func startHearsay(cfg hearsay.Config, seed string, framing uint64) (*hearsayMemb
 	if seed != "" {
 		cfg.Seeds = []string{seed}
 	}
+	cfg.Logger = slog.New(slog.DiscardHandler)
 	node, err := hearsay.Start(context.Background(), cfg)
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"path/filepath"
 	"time"
@@ -32,6 +33,7 @@ func withMember(dir string, use func(member) error) error {
 	defer store.Close()
 	openTime := time.Since(began)
 	node, err := hearsay.Start(context.Background(), hearsay.Config{
+		Logger: slog.New(slog.DiscardHandler),
 		NodeID: "n0", Cluster: "disksize", DataDir: dir,
 		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	})

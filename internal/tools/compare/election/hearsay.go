@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -27,6 +28,7 @@ func gossipAddress(host int) netip.AddrPort {
 
 func openHearsay(host int) (contender, error) {
 	config := hearsay.Config{
+		Logger: slog.New(slog.DiscardHandler),
 		NodeID: hostName(host), Cluster: "election", DataDir: "data",
 		Transport: udp.Config{Listen: gossipAddress(host), KeyFile: "../" + keyFile},
 	}

@@ -24,6 +24,7 @@ func (hearsayLibrary) name() string { return "hearsay" }
 
 func (l hearsayLibrary) config(name string, h *host) hearsay.Config {
 	return hearsay.Config{
+		Logger:         slog.New(slog.DiscardHandler),
 		NodeID:         name,
 		Cluster:        "c",
 		Transport:      &hearsayTransport{host: h},

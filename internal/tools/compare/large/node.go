@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -181,6 +182,7 @@ func (n *node) join(ctx context.Context, limit time.Duration, r *report) error {
 func (n *node) start(ctx, waiting context.Context) (err error) {
 	if n.Library == nameHearsay {
 		n.hearsay, err = hearsay.Start(ctx, hearsay.Config{
+			Logger: slog.New(slog.DiscardHandler),
 			NodeID: nodeID, Cluster: clusterName, Seeds: []string{n.Seed.String()},
 			Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 		})

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -29,6 +30,7 @@ func (r *run) startHearsay(name string, h *history, seeds ...string) member {
 	}
 	m := &hearsayMember{ctx: r.ctx}
 	m.node = must(hearsay.Start(r.ctx, hearsay.Config{
+		Logger: slog.New(slog.DiscardHandler),
 		NodeID: name, Cluster: cluster, Seeds: seeds,
 		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	}))

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -14,6 +15,7 @@ const topicName = "compare"
 
 func connectHearsay(ctx context.Context, s setup, receive func([]byte)) (client, error) {
 	cfg := hearsay.Config{
+		Logger: slog.New(slog.DiscardHandler),
 		NodeID: fmt.Sprint("n", s.Index), Cluster: "compare",
 		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	}
