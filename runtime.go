@@ -73,6 +73,7 @@ func (n *Node) Runtime() Runtime {
 		DataDir:       n.cfg.DataDir,
 		Clocks:        n.clocks,
 		Keys:          n.Keys,
+		ReloadFiles:   n.reloadFiles,
 		ExpiredPeers:  n.expiredPeers,
 		DelayEnd:      n.delayEnd,
 		Seeds:         n.cfg.Seeds,
@@ -91,6 +92,22 @@ func (n *Node) delayEnd() (release func()) {
 	}
 	n.helpers.Add(1)
 	return n.helpers.Done
+}
+
+// reloadFiles is nodeapi.Runtime.ReloadFiles.
+func (n *Node) reloadFiles() (failed []transport.Problem) {
+	n.seeds.ResolveNow()
+	if files, ok := n.transport.(interface{ ReloadFiles() }); ok {
+		files.ReloadFiles()
+	}
+	for _, part := range n.transport.Info().ByNetwork() {
+		for _, problem := range part.Problems {
+			if problem.Kind == transport.ProblemReload {
+				failed = append(failed, problem)
+			}
+		}
+	}
+	return failed
 }
 
 // expiredPeers is nodeapi.Runtime.ExpiredPeers. A member that is connected over another transport has a new certificate.

@@ -88,7 +88,7 @@ func (c *Client) RenewWithWarning(ctx context.Context, check, output string) err
 
 // Reloaded is the result of a reload. It lists settings by name, such as "labels".
 type Reloaded struct {
-	// Changed are the settings whose new values the agent has applied.
+	// Changed are the settings whose new values the agent has applied, or whose files it has read with a new content.
 	Changed []string `json:"changed"`
 	// NeedRestart are the changed settings that only take effect after a restart.
 	NeedRestart []string `json:"need_restart"`
@@ -104,7 +104,7 @@ func (h *handler) reload(ctx context.Context, _ *empty) (any, error) {
 }
 
 // Reload makes an agent read its configuration again, as SIGHUP does. If that is invalid, nothing changes, and the
-// error has CodeRefused.
+// error has CodeRefused. It also fails, after it has applied the settings, if it cannot load its keys or certificates.
 func (c *Client) Reload(ctx context.Context) (Reloaded, error) {
 	var result Reloaded
 	err := c.post(ctx, "/v1/reload", empty{}, &result)

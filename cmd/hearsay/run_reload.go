@@ -19,6 +19,9 @@ func reloadCommand(h host) *cobra.Command {
 handlers from its configuration, as SIGHUP does, and lists any changed settings that require a
 restart. If the configuration is invalid, nothing changes and the exit code is 1.
 
+The agent also rereads its keys, certificates, revocation list and seeds. If it cannot load keys or
+certificates, it keeps the previous ones, and the exit code is 1.
+
 A value set at run time is kept, unless that value has since been changed in the configuration.`,
 		Example: "  hearsay reload",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {

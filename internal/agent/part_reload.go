@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // reloadingPart follows a reload of the configuration.
@@ -36,6 +37,8 @@ type reloader struct {
 	mu sync.Mutex
 	// first has the settings of the start, and last those of the last reload that has succeeded.
 	first, last []config.Value
+	// files has the contents of the node's files at the start, or at the last reload that has loaded them.
+	files       []config.Value
 	needRestart []string
 }
 
@@ -46,8 +49,8 @@ func (l *reloader) Prepare(c *daemon.Config) error {
 
 func (l *reloader) Start(_ context.Context, r *daemon.Running) error {
 	l.running = r
-	l.first = l.started.Settings.Values()
-	l.last = l.first
+	l.first = withSchemaContent(l.started.Settings.Values())
+	l.last, l.files = l.first, nodeFileContents(l.first)
 	r.Admin.Agent = servedAgent{l.agent.service.publisher, l.agent.service.monitor, l}
 	go l.follow()
 	return nil
@@ -84,15 +87,18 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 		})
 		err = fmt.Errorf("nothing has changed: %w", err)
 	} else {
+		files, notLoaded := l.reloadFiles()
+		result.Changed = append(result.Changed, files...)
 		log.Info("configuration reloaded", "changed", result.Changed)
 		l.needRestart = result.NeedRestart
 		if len(l.needRestart) > 0 {
 			log.Warn("some settings have no effect until the agent restarts", "settings", l.needRestart,
 				"finding", findingRestartNeeded)
 		}
-		if err = notSaved; err != nil {
-			log.Warn("changes file not written", "error", err)
+		if notSaved != nil {
+			log.Warn("changes file not written", "error", notSaved)
 		}
+		err = errors.Join(notSaved, notLoaded)
 	}
 	if len(l.needRestart) > 0 {
 		report.Findings = append(report.Findings, hearsay.Finding{
@@ -127,7 +133,7 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	isReloaded := func(key string) bool {
 		return slices.ContainsFunc(parts, func(part reloadingPart) bool { return part.reloads(key) })
 	}
-	values := c.Settings.Values()
+	values := withSchemaContent(c.Settings.Values())
 	result.Changed = slices.DeleteFunc(differentSettings(l.last, values), func(key string) bool { return !isReloaded(key) })
 	result.NeedRestart = slices.DeleteFunc(differentSettings(l.first, values), isReloaded)
 	if err := l.checkRestart(result.NeedRestart); err != nil {
@@ -144,6 +150,21 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	l.running.NoteReload(c, result.Changed)
 	l.last = values
 	return result, notSaved, nil
+}
+
+// reloadFiles makes the node read the files that its settings name, and returns the settings whose files have changed. The node
+// logs and reports a file that it cannot load.
+func (l *reloader) reloadFiles() (changed []string, err error) {
+	files := nodeFileContents(l.first)
+	for _, problem := range nodeapi.Of(l.running.Node).ReloadFiles() {
+		err = errors.Join(err, fmt.Errorf("the settings are reloaded, but the agent reports: %s: %s", problem.Text, problem.Remedy))
+	}
+	if err != nil {
+		return nil, err
+	}
+	changed = differentSettings(l.files, files)
+	l.files = files
+	return changed, nil
 }
 
 // checkRestart runs -check if settings have changed that only a restart applies. That may come long after the edit.

@@ -163,3 +163,12 @@ func (t *Transport) Close() error {
 	parts.Wait()
 	return errors.Join(problems...)
 }
+
+// ReloadFiles makes each part that has files of keys or certificates check them now.
+func (t *Transport) ReloadFiles() {
+	for _, p := range t.parts {
+		if files, ok := p.Transport.(interface{ ReloadFiles() }); ok {
+			files.ReloadFiles()
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +19,7 @@ type keyFile struct {
 	name  string
 	keys  *Keyring
 	log   *slog.Logger
+	mu    sync.Mutex  // held during refresh
 	stamp fs.FileInfo // of the content in keys, or nil if it is unknown
 	// problem is nil while the file has the content of keys.
 	problem atomic.Pointer[transport.Problem]
@@ -38,6 +40,14 @@ func openKeyFile(name string, log *slog.Logger) (*keyFile, error) {
 	return f, nil
 }
 
+// ReloadFiles checks Config.KeyFile now, without waiting for Config.ReloadInterval. If the file cannot be loaded, the transport keeps
+// its keys, and Info has the problem. It is safe for concurrent use.
+func (t *Transport) ReloadFiles() {
+	if t.keyFile != nil {
+		t.keyFile.refresh()
+	}
+}
+
 // watch calls refresh at every interval until stop is closed.
 func (f *keyFile) watch(interval time.Duration, stop <-chan struct{}) {
 	ticker := time.NewTicker(interval)
@@ -55,6 +65,8 @@ func (f *keyFile) watch(interval time.Duration, stop <-chan struct{}) {
 // refresh loads the keys if the file has changed. If they cannot be loaded, it keeps
 // the old keys, logs one warning for each cause, and tries again at the next call.
 func (f *keyFile) refresh() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	stamp, err := os.Stat(f.name)
 	if err == nil && secretfile.IsUnchanged(stamp, f.stamp) {
 		f.problem.Store(nil)

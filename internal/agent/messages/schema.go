@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -48,6 +49,17 @@ func Load(dir string) (Schema, error) {
 		return Schema{}, fmt.Errorf("%s: %w", dir, err)
 	}
 	return s, nil
+}
+
+// Hash returns a text that changes with the files that Load reads. It leaves errors to Load.
+func Hash(dir string) string {
+	folder, hash := smallfile.Folder(dir, maxFileBytes), sha256.New()
+	names, _ := protoFiles(folder)
+	for _, name := range names {
+		content, _ := fs.ReadFile(folder, name)
+		fmt.Fprintf(hash, "%q %q\n", name, content)
+	}
+	return string(hash.Sum(nil))
 }
 
 func parse(folder fs.FS) (Schema, error) {

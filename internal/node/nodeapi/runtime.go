@@ -34,6 +34,9 @@ type Runtime struct {
 	IsEncrypted func() bool
 	// Keys is hearsay.Node.Keys. It is nil for a simulated node.
 	Keys func() []transport.Key
+	// ReloadFiles makes the node read its keys, certificates and seeds now. It returns the problems of the keys and certificates
+	// that it cannot load. It is nil for a simulated node.
+	ReloadFiles func() []transport.Problem
 	// ExpiredPeers returns the IDs of the nodes that no transport reaches because their certificates have expired, as far as this
 	// node knows. It is nil for a simulated node.
 	ExpiredPeers func() []string

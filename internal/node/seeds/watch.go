@@ -53,6 +53,8 @@ type Config struct {
 type Watch struct {
 	cfg    Config
 	random *rand.Rand
+	// hurry ends the wait for the next resolution.
+	hurry chan struct{}
 
 	// first is what the node knows of its seeds when it begins to join.
 	first nodecore.Seeds
@@ -67,7 +69,16 @@ func NewWatch(cfg Config) *Watch {
 	return &Watch{
 		cfg:    cfg,
 		random: rand.New(rand.NewPCG(cfg.RandomSeed[0], cfg.RandomSeed[1]^seedStream)),
+		hurry:  make(chan struct{}, 1),
 		first:  nodecore.Seeds{AreUnknown: true},
+	}
+}
+
+// ResolveNow begins the next resolution without waiting for its time, or for its result.
+func (w *Watch) ResolveNow() {
+	select {
+	case w.hurry <- struct{}{}:
+	default: // one is due already
 	}
 }
 
@@ -160,6 +171,7 @@ func (w *Watch) run(ctx context.Context) {
 		}
 		select {
 		case <-time.After(w.jitter(wait)):
+		case <-w.hurry: // resolve again at once
 		case <-ctx.Done():
 			return
 		}

@@ -29,6 +29,8 @@ type Store struct {
 	// onReload receives the authorities of reloaded files. The store's lock is held
 	// during the call.
 	onReload func(*x509.CertPool)
+	// onCheck receives the time of each check of the files, also with the lock held.
+	onCheck func(now time.Time)
 
 	// crl is nil without a CRLFile.
 	crl *crlFile
@@ -118,16 +120,14 @@ func (s *Store) Keys(peers []transport.Key) []transport.Key {
 func (s *Store) Start(onReload func(*x509.CertPool), onCheck func(now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.onReload = onReload
+	s.onReload, s.onCheck = onReload, onCheck
 	s.timer = time.AfterFunc(s.config.ReloadInterval, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.timer == nil {
 			return
 		}
-		now := time.Now()
-		s.reload(now)
-		onCheck(now)
+		s.reload(time.Now())
 		s.timer.Reset(s.config.ReloadInterval)
 	})
 }
@@ -156,6 +156,9 @@ func (s *Store) reload(now time.Time) {
 		s.crl.reload(s.current.Load().credentials, s.log)
 		s.crl.save()
 		s.crl.warn(s.log, now)
+	}
+	if s.timer != nil {
+		s.onCheck(now)
 	}
 }
 

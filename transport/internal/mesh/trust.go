@@ -9,6 +9,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
 
+// ReloadFiles checks the certificate files now, and closes the connections that they no longer permit.
+func (m *Mesh) ReloadFiles() {
+	if store := m.config.Certificates; store != nil {
+		store.Reload()
+	}
+}
+
 // handleReload handles new certificate files. That peers have refused the previous certificate says nothing about the new one.
 func (m *Mesh) handleReload(authorities *x509.CertPool) {
 	m.network.WithdrawProblem(certs.RevokedByPeer)
