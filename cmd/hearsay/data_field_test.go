@@ -111,10 +111,9 @@ func (r *fieldRig) want(line string, wantCode int, parts ...string) {
 }
 
 // request returns the status and the body of an answer. With a body, it is a POST.
-func (r *fieldRig) request(url, token, body string) string {
+func (r *fieldRig) request(url, body string) string {
 	r.Helper()
 	request, _ := http.NewRequest(choose(body == "", http.MethodGet, http.MethodPost), strings.Replace(url, "tcp:", "http:", 1), strings.NewReader(body))
-	request.Header.Set("Authorization", "Bearer "+token)
 	request.Header.Set("Content-Type", "application/json")
 	answer, err := testnode.Client(r.T).Do(request)
 	if err != nil {
@@ -365,36 +364,28 @@ func TestFieldPagesOfALargeMap(t *testing.T) {
 			for key := range strings.FieldsSeq(keys) {
 				want += `{"key":"` + key + `","value":true}` + "\n"
 			}
-			if got := r.request(r.address+"/v1/fields/entries?field=Control.seen&"+query, "", ""); got != want {
+			if got := r.request(r.address+"/v1/fields/entries?field=Control.seen&"+query, ""); got != want {
 				r.Errorf("%s: got %s", query, got)
 			}
 		}
 	})
 }
 
-func TestFieldPageNeedsItsSecretAndEdit(t *testing.T) {
+func TestFieldPageChangesNothingWithoutEdit(t *testing.T) {
 	withFieldRig(t, func(r *fieldRig) {
 		r.service("s", controlFields)
-		link := func(args ...string) (url, token string) {
-			line := r.h.begin(r.T, append([]string{"ui", "-admin", r.address, "-web", "127.0.0.1:0"}, args...)...).await(r.T, "typed state")
-			url, token, _ = strings.Cut(strings.TrimPrefix(line, "typed state: "), "#")
-			return url, token
+		link := func(args ...string) string {
+			return r.h.servedPage(r.T, append([]string{"ui", "-admin", r.address, "-web", "127.0.0.1:0"}, args...)...) + "state/"
 		}
 		const keys, change = "keys?field=Control.flags", `{"action":"set","field":"Control.flags","key":"k","text":"true"}`
-		editor, editorToken := link("-edit")
-		viewer, viewerToken := link()
-		requireAll(r.T, r.request(editor+"change", editorToken, change), "200 ")
-		requireAll(r.T, r.request(viewer+keys, viewerToken, ""), `{"key":"k","json":"true"`)
-		requireAll(r.T, r.request(viewer+"change", viewerToken, change), "403 ")
+		requireAll(r.T, r.request(link("-edit")+"change", change), "200 ")
 
 		agent := r.h.startKV(r.T, "web", "-set", "cluster=test", "-set", "probe_interval=1s", "-join", r.agent.bound, "-web", "127.0.0.1:0")
 		time.Sleep(schemaDelay)
-		for _, url := range []string{editor, pageForm.FindString(agent.printed.String()) + "state/"} {
-			for _, token := range []string{"", viewerToken} {
-				requireAll(r.T, r.request(url+"fields", token, ""), "app.v1.Control.flags", `"can_read":false`)
-				requireAll(r.T, r.request(url+keys, token, ""), "403 ")
-				requireAll(r.T, r.request(url+"change", token, change), "403 ")
-			}
+		for _, url := range []string{link(), r.h.pageOf(r.T, agent) + "state/"} {
+			requireAll(r.T, r.request(url+"fields", ""), "app.v1.Control.flags", `"can_edit":false`)
+			requireAll(r.T, r.request(url+keys, ""), `{"key":"k","json":"true"`)
+			requireAll(r.T, r.request(url+"change", change), "405 ")
 		}
 	})
 }

@@ -201,7 +201,7 @@ func TestAgentIsReadyWhenItHasLoadedTheState(t *testing.T) {
 			h.kv(t, a, "set", fmt.Sprint(i), strings.Repeat("x", 60_000))
 		}
 		b := h.startAgent(t, "b", "-join", a.bound, "-kv", ephemeralKV, "-kv-memory", "64KiB", "-metrics", "127.0.0.1:0", "-web", "127.0.0.1:0")
-		page := pageForm.FindString(b.await(t, "web UI"))
+		page := h.pageOf(t, b)
 		b.await(t, "agent joined")
 		h.requireFailure(t, exitNotConverged, "has not loaded the cluster state", "wait", "-admin", b.address, "-timeout", "35s")
 		requireStatus(t, testnode.Client(t), "http://"+b.metrics+"/readyz", http.StatusServiceUnavailable)

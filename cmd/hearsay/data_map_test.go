@@ -141,7 +141,7 @@ func TestMapCommands(t *testing.T) {
 			time.Sleep(4 * time.Second)
 			r.want("get links a", exitFailure)
 		}
-		requireAll(r.T, r.request(own+"/v1/metrics", "", ""),
+		requireAll(r.T, r.request(own+"/v1/metrics", ""),
 			`{library="sharded/links",name="put_calls"} 4`, `{library="sharded/words",name="put_calls"} 2`, `method="map/put"`)
 
 		r.address = "tcp://" + testnode.Serve(r.T, admin.Serve, admin.ReadOnlyHandler(r.node, admin.Config{}))

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -32,10 +31,11 @@ func uiCommand(h host) *cobra.Command {
 		Short: "Serve the web UI for a running cluster",
 		Long: `Serves the web UI until interrupted. It shows what "hearsay doctor" finds in the whole cluster,
 the members, services, maps, jobs, topics and locks, and changes as they happen. It asks the members
-only while a page is open. The UI is reachable only from this host, and is read-only without -edit.
+only while a page is open. The UI is read-only without -edit.
 
-With a running node, the command prints a second link to standard error, which shows the keys and
-values of the typed cluster state. That link contains a secret and works until the command ends.` + clusterHelp,
+The command prints a link with a secret, which works only on this host and until the command ends.
+Whoever has it sees whole errors, and the keys and values of the typed cluster state. If the node
+serves the UI itself, the command prints that link and ends, unless you give -web or -edit.` + clusterHelp,
 		Example: `  hearsay ui
   hearsay ui -config node.yaml`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -44,6 +44,16 @@ values of the typed cluster state. That link contains a secret and works until t
 			}
 			if isEditable && f.admin == "" {
 				return cli.Usagef("-edit: an observer has no cluster state: use the local agent, or -admin")
+			}
+			if f.admin != "" && !c.Flags().Changed("web") {
+				switch link := h.WebLink(f.admin); {
+				case link == "": // the node serves no UI
+				case isEditable:
+					address = loopback.String() // the node may have the usual port
+				default:
+					_, err := fmt.Fprintln(c.OutOrStdout(), "web UI:", link)
+					return err
+				}
 			}
 			listener, err := h.listenPage(c.Context(), address)
 			if err != nil {
@@ -55,7 +65,6 @@ values of the typed cluster state. That link contains a secret and works until t
 				return err
 			}
 			defer stop()
-			fmt.Fprintln(c.OutOrStdout(), "web UI:", pageURL(listener))
 			page := livepage.CheckingHandler(source, node)
 			if f.admin != "" {
 				client, err := h.newClient(f.admin)
@@ -64,16 +73,20 @@ values of the typed cluster state. That link contains a secret and works until t
 				}
 				defer client.Close()
 				fields := typedstate.ClientOf(client)
-				state := livepage.StatePage{Catalog: fields.Catalog, Client: fields, Token: rand.Text(), IsEditable: isEditable}
-				fmt.Fprintf(c.ErrOrStderr(), "typed state: %sstate/#%s\n", pageURL(listener), state.Token)
+				state := livepage.StatePage{Reader: fields}
+				if isEditable {
+					state.Editor = fields
+				}
 				page = state.Beside(page)
 			}
-			return admin.Serve(c.Context(), listener, page)
+			link := livepage.NewLink(listener.Addr())
+			fmt.Fprintln(c.OutOrStdout(), "web UI:", link.URL())
+			return admin.Serve(c.Context(), listener, link.Guard(page))
 		},
 	}
 	f.register(c.Flags())
 	c.Flags().StringVar(&address, "web", pageAddress, "loopback `address` of the web UI")
-	c.Flags().BoolVar(&isEditable, "edit", false, "allow changes to the typed cluster state through the secret link")
+	c.Flags().BoolVar(&isEditable, "edit", false, "allow changes to the typed cluster state")
 	return c
 }
 
@@ -95,8 +108,6 @@ func checkPageAddress(address string) error {
 	}
 	return nil
 }
-
-func pageURL(listener net.Listener) string { return "http://" + listener.Addr().String() + "/" }
 
 // pageSource returns the source of the page, and its node: an observer in this process, or a running
 // node with an admin API. The caller calls stop at the end.

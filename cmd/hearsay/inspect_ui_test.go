@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,7 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
-var pageForm = regexp.MustCompile(`http://[\d.:]+/`)
+var pageForm = regexp.MustCompile(`http://[\d.:]+/\w+/`)
 
 // servedPage runs a command until the test ends, and returns the URL that it prints.
 func (h host) servedPage(t *testing.T, args ...string) string {
@@ -28,6 +29,12 @@ func (h host) servedPage(t *testing.T, args ...string) string {
 		r.requireEnd(t, exitDone)
 	})
 	return pageForm.FindString(r.await(t, pageForm.String()))
+}
+
+// pageOf returns the link to the page that an agent serves.
+func (h host) pageOf(t *testing.T, agent agentUnderTest) string {
+	t.Helper()
+	return pageForm.FindString(h.mustRun(t, "ui", "-admin", agent.address))
 }
 
 // awaitFrame reads the frames of a page until one fulfils a condition.
@@ -67,7 +74,8 @@ func statusOf(f *frame.Frame, id string) hearsay.Status {
 func TestPageOfAgent(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		address := "tcp://127.0.0.1:7946"
-		agentPage := h.servedPage(t, "agent", "-id", "a", "-listen", "127.0.0.1:0", "-admin", address, "-web", "127.0.0.1:0")
+		agentPage := h.pageOf(t, awaitAgent(t, h.begin(t,
+			"agent", "-id", "a", "-listen", "127.0.0.1:0", "-admin", address, "-web", "127.0.0.1:0", "-log", "json")))
 		isUp := func(f *frame.Frame) bool {
 			return f.Self == "a" && f.Cluster == "hearsay" && statusOf(f, "a") == hearsay.StatusUp
 		}
@@ -87,6 +95,42 @@ func TestPageOfAgent(t *testing.T) {
 		defer answer.Body.Close()
 		if answer.StatusCode != http.StatusMisdirectedRequest {
 			t.Errorf("a request for another host: %s", answer.Status)
+		}
+	})
+}
+
+func TestEveryPathOfEveryPageNeedsItsSecret(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		const readOnly = "tcp://127.0.0.1:7001"
+		a := h.startKV(t, "a", "-web", pageAddress, "-read-only", readOnly, "-set", "agent.log_level=debug")
+		own := h.pageOf(t, a)
+		links := []string{
+			own,
+			h.servedPage(t, "ui", "-admin", a.address, "-edit"),
+			h.servedPage(t, "ui", "-config", rarelyProbingObserver(t, a), "-web", "127.0.0.1:0"),
+			h.servedPage(t, "dev", "-nodes", "1", "-transport", "memory", "-web", "127.0.0.1:0"),
+		}
+		client := testnode.Client(t)
+		for i, link := range links {
+			requireStatus(t, client, link, http.StatusOK)
+			requireStatus(t, client, strings.TrimSuffix(link, "/"), http.StatusOK)
+			secret, otherSecret := path.Base(link), path.Base(links[(i+1)%len(links)])
+			server := strings.TrimSuffix(link, secret+"/")
+			for _, prefix := range []string{"", "/", otherSecret + "/", secret[:len(secret)-1] + "/", secret + "A/"} {
+				for _, route := range []string{"", "frames", "member?id=a", "act", "state/", "state/fields", "state/keys", "state/change"} {
+					requireStatus(t, client, server+prefix+route, http.StatusForbidden)
+				}
+			}
+		}
+		h.mustRun(t, "reload", "-admin", a.address)
+		if again := h.pageOf(t, a); again != own {
+			t.Errorf("after a reload, the link is %q instead of %q", again, own)
+		}
+		if link := h.WebLink(readOnly); link != "" {
+			t.Errorf("the read-only address gives the link %s", link)
+		}
+		if strings.Contains(a.printed.String(), path.Base(own)) {
+			t.Error("the log has the secret")
 		}
 	})
 }

@@ -71,7 +71,7 @@ func TestAgentsUseSocketsAndSignalsOfHost(t *testing.T) {
 	testenv.Long(t)
 	h := thisHost()
 	a := spawn(t, "a", socketIn(t, "a"), rarelyProbing("-metrics", "127.0.0.1:0", "-web", "127.0.0.1:0")...)
-	page := pageForm.FindString(a.await(t, "web UI"))
+	page := h.pageOf(t, a.agentUnderTest)
 	b := spawn(t, "b", anyPort, rarelyProbing("-join", a.bound)...)
 	b.await(t, "agent joined")
 	for _, source := range [][]string{{"-admin", a.address}, {"-admin", b.address}, {"-config", rarelyProbingObserver(t, a.agentUnderTest)}} {

@@ -100,6 +100,8 @@ var remedies = map[string][]func(*ward){
 	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/run_agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/node/diagnosis/services.go health":    {pastedBy("cmd/hearsay/run_agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/daemon/part_web.go ui":          {pastedBy("cmd/hearsay/inspect_ui_test.go", "TestEveryPathOfEveryPageNeedsItsSecret")},
+	"internal/operate/livepage/link.go ui":          {pastedBy("cmd/hearsay/inspect_ui_test.go", "TestEveryPathOfEveryPageNeedsItsSecret")},
 	"quorum/findings.go map": { // export and import
 		pastedBy("app/run_test.go", "TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth"),
 		pastedBy("app/run_test.go", "TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth"),

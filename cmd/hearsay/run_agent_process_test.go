@@ -23,7 +23,7 @@ func TestFileTurnsOnWhatFlagsDo(t *testing.T) {
 		}
 		t.Setenv(adminVariable, "")
 		a := awaitAgent(t, h.begin(t, "agent", "-config", file))
-		a.await(t, `"url":"http://127.0.0.1:9747/"`)
+		a.await(t, `web UI started.*"address":"127.0.0.1:9747"`)
 		h.mustRun(t, "kv", "set", "a", strings.Repeat("x", 40_000), "-wait", "all", "-admin", "tcp://127.0.0.1:7000")
 		a.await(t, `"level":"DEBUG"|"msg":"admin`)
 		if code, _, errs := h.invoke(t, "kv", "set", "b", strings.Repeat("x", 40_000), "-admin", a.address); code == exitDone || !strings.Contains(errs, "full") {

@@ -127,6 +127,6 @@ func TestMapPutTakesMoreEntriesThanAnUpdateOfClusterState(t *testing.T) {
 			fmt.Fprintf(&entries, `{"key":"%d","value":"","expires":"1999-01-01T00:00:00Z"},`, i)
 		}
 		body := `{"map":"words","entries":[` + entries.String() + `{"key":"k","value":"v"}]}`
-		requireAll(r.T, r.request(r.address+"/v1/maps/put", "", body), `"written":1,"expired":65536`)
+		requireAll(r.T, r.request(r.address+"/v1/maps/put", body), `"written":1,"expired":65536`)
 	})
 }

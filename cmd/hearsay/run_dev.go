@@ -106,7 +106,7 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("-simulator: %w", err)
 		}
-		fmt.Fprintf(stdout, "simulator: %s#nodes=%d\n", pageURL(listener), d.nodes)
+		fmt.Fprintf(stdout, "simulator: http://%v/#nodes=%d\n", listener.Addr(), d.nodes)
 		return admin.Serve(ctx, listener, page)
 	}
 	open, remove, err := d.opener(ctx)
@@ -122,8 +122,10 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
-	fmt.Fprintf(stdout, "%d nodes over %s, the first one at %v\nweb UI: %s\n", d.nodes, d.transport, cluster.nodes[0].LocalAddr(), pageURL(listener))
-	return admin.Serve(ctx, listener, livepage.Handler(cluster.sample, func(action string) error { return cluster.act(ctx, action) }))
+	link := livepage.NewLink(listener.Addr())
+	fmt.Fprintf(stdout, "%d nodes over %s, the first one at %v\nweb UI: %s\n", d.nodes, d.transport, cluster.nodes[0].LocalAddr(), link.URL())
+	page := livepage.Handler(cluster.sample, func(action string) error { return cluster.act(ctx, action) })
+	return admin.Serve(ctx, listener, link.Guard(page))
 }
 
 type devNodes struct {

@@ -48,6 +48,8 @@ type profile struct {
 	Ports []uint16 `json:"ports"`
 	// Digests has the result of Config.digests for the settings in effect.
 	Digests map[string]string `json:"digests"`
+	// WebLink is the secret link to its web UI, for "hearsay ui". It is empty without one.
+	WebLink string `json:"web_link,omitempty"`
 }
 
 // profile returns the profile of this process, for a configuration whose parts are prepared.

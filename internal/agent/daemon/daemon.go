@@ -84,7 +84,9 @@ func (a *Daemon) run(ctx context.Context) error {
 		Node: node, Log: a.log, AdminAddress: admin.Address(a.access.listener), Dial: a.Host.Dial,
 		ProgramGrace: cfg.Agent.Programs.Grace, name: a.kind.Name,
 	}
-	r.profile.Store(cfg.profile())
+	own := cfg.profile()
+	own.WebLink = a.web.secretURL()
+	r.profile.Store(own)
 	r.Admin = &admin.Config{Logger: a.log, LogLevel: &a.level, LeaveTimeout: cfg.Agent.Process.LeaveTimeout}
 	if a.Logger != nil {
 		r.Admin.LogLevel = nil // the program's logger has its own level

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"net"
+	"os"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
@@ -18,6 +20,7 @@ import (
 type webPart struct {
 	address  string
 	listener net.Listener
+	link     livepage.Link
 }
 
 func (p *webPart) Prepare(c *Config) error {
@@ -33,6 +36,7 @@ func (p *webPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 	if p.listener, err = h.ListenLocal(ctx, "tcp://"+p.address); err != nil {
 		return nil, fmt.Errorf("-web: %w", err)
 	}
+	p.link = livepage.NewLink(p.listener.Addr())
 	return p.listener, nil
 }
 
@@ -41,24 +45,64 @@ func (*webPart) Start(context.Context, *Running) error { return nil }
 func (p *webPart) serve(ctx context.Context, r *Running) error {
 	page := livepage.CheckingHandler(livepage.NodeSource(r.Node), inventory.Local(r.Node))
 	if r.Admin.ClusterState != nil {
-		page = statePage(r.Admin.ClusterState).Beside(page)
+		page = livepage.StatePage{Reader: newStateReader(r.Admin.ClusterState)}.Beside(page)
 	}
-	return httpserver.ServeLocal(ctx, p.listener, page, r.Node.Logger())
+	return httpserver.ServeLocal(ctx, p.listener, p.link.Guard(page), r.Node.Logger())
 }
 
-// statePage returns the typed state for the web UI of an agent. Nobody has a token, so it shows no keys or values.
-func statePage(store *clusterstate.Store) livepage.StatePage {
-	fields := typedstate.NewService(typedstate.StoreOf(store))
-	return livepage.StatePage{Catalog: func(ctx context.Context, isLocal bool) (typedstate.Catalog, error) {
-		if !store.IsLoaded() {
-			return typedstate.Catalog{}, clusterstate.ErrNotLoaded
-		}
-		return fields.Catalog(ctx, isLocal)
-	}}
-}
-
+// Announce leaves out the secret, because others may read the log.
 func (p *webPart) Announce(log *slog.Logger) {
 	if p.listener != nil {
-		log.Info("web UI", "url", "http://"+p.listener.Addr().String()+"/")
+		log.Info("web UI started; hearsay ui prints its link", "address", p.listener.Addr().String())
+	}
+}
+
+// secretURL returns the link to the UI, or "" if there is none.
+func (p *webPart) secretURL() string {
+	if p.listener == nil {
+		return ""
+	}
+	return p.link.URL()
+}
+
+// WebLink returns the link to the web UI of the daemon at an admin address. It is "" if none answers there, if it serves no UI or
+// is behind a read-only address, or if its loopback address is that of another host.
+func (h Host) WebLink(address string) string {
+	found, err := h.askProfile(address)
+	if host, _ := os.Hostname(); err != nil || found.Host != host {
+		return ""
+	}
+	return found.WebLink
+}
+
+// stateReader is the livepage.StateReader for the cluster state of this process.
+type stateReader struct {
+	store  *clusterstate.Store
+	fields *typedstate.Service
+}
+
+func newStateReader(store *clusterstate.Store) stateReader {
+	return stateReader{store, typedstate.NewService(typedstate.StoreOf(store))}
+}
+
+func (s stateReader) Catalog(ctx context.Context, isLocal bool) (typedstate.Catalog, error) {
+	if !s.store.IsLoaded() {
+		return typedstate.Catalog{}, clusterstate.ErrNotLoaded
+	}
+	return s.fields.Catalog(ctx, isLocal)
+}
+
+func (s stateReader) Entries(ctx context.Context, q typedstate.Query) iter.Seq2[typedstate.Entry, error] {
+	return func(yield func(typedstate.Entry, error) bool) {
+		if !s.store.IsLoaded() {
+			yield(typedstate.Entry{}, clusterstate.ErrNotLoaded)
+			return
+		}
+		entries, err := s.fields.Entries(ctx, q)
+		if err != nil {
+			yield(typedstate.Entry{}, err)
+			return
+		}
+		entries(func(e typedstate.Entry) bool { return yield(e, nil) })
 	}
 }

@@ -113,10 +113,9 @@ func (f *feed) refresh(ctx context.Context) {
 	case err != nil && ctx.Err() != nil:
 		f.latest.failure = fmt.Sprintf("no answer from the agent for %d s", answerTimeout/time.Second)
 	case err != nil:
-		f.latest.failure = withholdKeys(err.Error())
+		f.latest.failure = err.Error()
 	default:
 		f.latest.failure = ""
-		sample.Findings = withoutKeys(sample.Findings)
 		f.recordFrame(sample)
 		f.recordOverview(sample)
 		f.recordRoster(ctx, sample)

@@ -26,7 +26,7 @@ const (
 	commonPolicy    = "style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 )
 
-// Handler returns the handler of the page. It has no authentication: serve it with
+// Handler returns the handler of the page. It has no authentication: put it behind Link.Guard, and serve it with
 // admin.Serve, which accepts only browsers on this host.
 //
 // The page changes nothing if act is nil. Otherwise it has a button for each process of the

@@ -67,10 +67,9 @@ type alert struct {
 	Text string `json:"text"`
 }
 
-// overviewOf takes a sample whose findings are without keys already.
 func overviewOf(sample frame.Sample, d result[hearsay.Diagnosis], facts result[inventory.Facts]) *overview {
 	o := &overview{CheckedAt: d.at, IsChecking: d.isRunning, Examined: len(d.value.Examined), IsListed: !facts.at.IsZero()}
-	o.Findings = joinFindings(withoutKeys(d.value.Findings), sample.Findings)
+	o.Findings = joinFindings(d.value.Findings, sample.Findings)
 	if o.IsListed {
 		o.addLists(sample, facts.value)
 		o.Notes = notesOf(sample, facts.value, d.err)
@@ -129,9 +128,6 @@ func (o *overview) addLists(sample frame.Sample, facts inventory.Facts) {
 	}
 	o.Maps = inventory.Maps(facts, placements, o.Findings)
 	o.Jobs = inventory.Jobs(locks, facts.Survey, o.Findings)
-	for i, job := range o.Jobs {
-		o.Jobs[i].Error = withholdKeys(job.Error)
-	}
 	o.Topics = facts.Topics
 }
 
@@ -178,7 +174,7 @@ func gapsOfDiagnosis(view *hearsay.View, d result[hearsay.Diagnosis]) []string {
 		return []string{fmt.Sprintf("This shows only what %s knows, because %s.", view.Self, limit)}
 	}
 	if d.err != nil {
-		return []string{"The last check has failed: " + reasonOf(d.err)}
+		return []string{"The last check has failed: " + inventory.Reason(d.err)}
 	}
 	var unexamined []string
 	for m := range view.Members() {
@@ -196,7 +192,7 @@ func gapsOfDiagnosis(view *hearsay.View, d result[hearsay.Diagnosis]) []string {
 func gapsOfInventory(facts inventory.Facts) (gaps []string) {
 	for _, err := range []error{facts.CatalogErr, facts.SurveyErr} {
 		if err != nil && inventory.LimitOf(err) == inventory.NoLimit {
-			return []string{"Maps and jobs could not be read: " + reasonOf(err)}
+			return []string{"Maps and jobs could not be read: " + inventory.Reason(err)}
 		}
 	}
 	if silent := slices.Concat(facts.Catalog.Silent, facts.Survey.Silent); len(silent) > 0 {
@@ -213,15 +209,15 @@ func notesOf(sample frame.Sample, facts inventory.Facts, diagnosisErr error) map
 		notes[listJobs] = "A job is missing here unless its member reports it, because " + why + "."
 	}
 	if err := facts.SurveyErr; err != nil {
-		notes[listMaps] = "The keys and replicas on other members are not counted, because " + reasonOf(err) + "."
-		notes[listJobs] = cmp.Or(notes[listJobs], "The runs on other members are unknown, because "+reasonOf(err)+".")
+		notes[listMaps] = "The keys and replicas on other members are not counted, because " + inventory.Reason(err) + "."
+		notes[listJobs] = cmp.Or(notes[listJobs], "The runs on other members are unknown, because "+inventory.Reason(err)+".")
 	}
 	if err := facts.CatalogErr; err != nil {
 		notes[listMaps] = "These are all placements, also those that are no maps. " +
-			"The keys and replicas on other members are unknown, because " + reasonOf(err) + "."
+			"The keys and replicas on other members are unknown, because " + inventory.Reason(err) + "."
 	}
 	if err := facts.TopicsErr; err != nil {
-		notes[listTopics] = "The topics are unknown: " + reasonOf(err)
+		notes[listTopics] = "The topics are unknown: " + inventory.Reason(err)
 	}
 	return notes
 }
@@ -240,8 +236,6 @@ func whyNoLocks(sample frame.Sample, facts inventory.Facts, diagnosisErr error) 
 	}
 	return ""
 }
-
-func reasonOf(err error) string { return withholdKeys(inventory.Reason(err)) }
 
 // changesSince returns a line for each finding that has come or gone since another overview, which may be nil.
 func (o *overview) changesSince(last *overview, at time.Time) []frame.Change {

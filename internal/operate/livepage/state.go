@@ -2,11 +2,11 @@ package livepage
 
 import (
 	"context"
-	"crypto/subtle"
 	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"time"
 
@@ -25,53 +25,34 @@ const (
 )
 
 // StatePage is the page /state/, with the typed cluster state.
-//
-// Every user of the host can reach the web UI, but not the admin API. So everybody sees the fields, and only a browser
-// with the token sees or changes keys and values.
 type StatePage struct {
-	Catalog func(ctx context.Context, isLocal bool) (typedstate.Catalog, error)
-	// Client and Token may both be empty.
-	Client     typedstate.Client
-	Token      string
-	IsEditable bool
+	Reader StateReader
+	// Editor is nil if the page may change nothing.
+	Editor typedstate.Client
 }
 
-// access is what a browser may do.
-type access int
-
-const (
-	accessFields access = iota
-	accessRead
-	accessEdit
-)
+// StateReader is the part of a typedstate.Client that the page reads with.
+type StateReader interface {
+	Catalog(ctx context.Context, isLocal bool) (typedstate.Catalog, error)
+	Entries(ctx context.Context, q typedstate.Query) iter.Seq2[typedstate.Entry, error]
+}
 
 // Beside returns a handler that serves the page, and passes all other paths to the result of Handler.
 func (p StatePage) Beside(others http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", others)
 	mux.Handle("GET /state/", http.FileServerFS(stateAssets))
-	mux.Handle("GET /state/fields", p.endpoint(accessFields, p.fields))
-	mux.Handle("GET /state/keys", p.endpoint(accessRead, p.keys))
-	mux.Handle("POST /state/change", http.MaxBytesHandler(p.endpoint(accessEdit, p.change), maxChangeBytes))
+	mux.Handle("GET /state/fields", stateEndpoint(p.fields))
+	mux.Handle("GET /state/keys", stateEndpoint(p.keys))
+	if p.Editor != nil {
+		mux.Handle("POST /state/change", http.MaxBytesHandler(stateEndpoint(p.change), maxChangeBytes))
+	}
 	return sameOrigin(contentPolicy, mux)
 }
 
-func (p StatePage) accessOf(r *http.Request) access {
-	switch {
-	case p.Token == "" || subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+p.Token)) == 0:
-		return accessFields
-	case p.IsEditable:
-		return accessEdit
-	}
-	return accessRead
-}
-
-func (p StatePage) endpoint(needed access, serve func(context.Context, *http.Request) (any, error)) http.Handler {
+// stateEndpoint answers with the result of serve as JSON.
+func stateEndpoint(serve func(context.Context, *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if p.accessOf(r) < needed {
-			http.Error(w, `not allowed: open the link that "hearsay ui" prints; changes also require -edit`, http.StatusForbidden)
-			return
-		}
 		ctx, cancel := context.WithTimeout(r.Context(), stateTimeout)
 		defer cancel()
 		answer, err := serve(ctx, r)
@@ -95,13 +76,12 @@ type shownField struct {
 type fieldList struct {
 	Fields  []shownField `json:"fields,omitempty"`
 	Gaps    []string     `json:"gaps,omitempty"`
-	CanRead bool         `json:"can_read"`
 	CanEdit bool         `json:"can_edit"`
 }
 
-func (p StatePage) fields(ctx context.Context, r *http.Request) (any, error) {
-	catalog, err := p.Catalog(ctx, false)
-	list := fieldList{CanRead: p.accessOf(r) >= accessRead, CanEdit: p.accessOf(r) >= accessEdit}
+func (p StatePage) fields(ctx context.Context, _ *http.Request) (any, error) {
+	catalog, err := p.Reader.Catalog(ctx, false)
+	list := fieldList{CanEdit: p.Editor != nil}
 	for _, f := range catalog.Fields {
 		list.Fields = append(list.Fields, shownField{f, f.Type(), f.Rules()})
 	}
@@ -130,7 +110,7 @@ func (p StatePage) keys(ctx context.Context, r *http.Request) (any, error) {
 	}
 	q.Limit = pageKeys + 1
 	page, bytes := keyPage{}, 0
-	for e, err := range p.Client.Entries(ctx, q) {
+	for e, err := range p.Reader.Entries(ctx, q) {
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +139,7 @@ func (p StatePage) change(ctx context.Context, r *http.Request) (_ any, err erro
 	w := typedstate.Write{Target: c.Target}
 	switch c.Action {
 	case "clear":
-		_, err := p.Client.Clear(ctx, typedstate.Clearing{Name: c.Field}, typedstate.Wait{})
+		_, err := p.Editor.Clear(ctx, typedstate.Clearing{Name: c.Field}, typedstate.Wait{})
 		return "", err
 	case "set":
 		if w.Set, err = typedstate.JSONOf(c.Text); err != nil {
@@ -172,6 +152,6 @@ func (p StatePage) change(ctx context.Context, r *http.Request) (_ any, err erro
 	case "remove":
 		w.Remove = true
 	}
-	result, err := p.Client.Write(ctx, w, typedstate.Wait{})
+	result, err := p.Editor.Write(ctx, w, typedstate.Wait{})
 	return result.Outcome.Note(), err
 }

@@ -51,4 +51,6 @@ events.addEventListener("frame", e => {
   connection("live", "live");
 });
 events.addEventListener("failure", e => connection(JSON.parse(e.data), "failed"));
-events.addEventListener("error", () => connection("disconnected, retrying", "failed"));
+// The browser gives up if the server refuses it, as one does that has restarted with a new secret.
+const expired = 'this link has expired: run "hearsay ui" for a new one';
+events.addEventListener("error", () => connection(events.readyState === EventSource.CLOSED ? expired : "disconnected, retrying", "failed"));

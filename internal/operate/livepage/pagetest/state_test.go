@@ -28,10 +28,13 @@ func serveTypedState(t *testing.T) (url string, flags *clusterstate.Map[string, 
 	client, err := admin.NewClient("tcp://" + api.Listener.Addr().String())
 	check(t, err)
 	fields := typedstate.ClientOf(client)
-	state := livepage.StatePage{Catalog: fields.Catalog, Client: fields, Token: "secret", IsEditable: true}
-	server := httptest.NewServer(state.Beside(livepage.Handler(livepage.NodeSource(node), nil)))
+	state := livepage.StatePage{Reader: fields, Editor: fields}
+	server := httptest.NewUnstartedServer(nil)
+	link := livepage.NewLink(server.Listener.Addr())
+	server.Config.Handler = link.Guard(state.Beside(livepage.Handler(livepage.NodeSource(node), nil)))
+	server.Start()
 	t.Cleanup(server.Close) // after the browser
-	return server.URL + "/state/#secret", clusterstate.NewMap[string](b, clusterstate.Field[bool]{Number: 1})
+	return link.URL() + "state/", clusterstate.NewMap[string](b, clusterstate.Field[bool]{Number: 1})
 }
 
 func TestPageEditsTypedState(t *testing.T) {
@@ -49,7 +52,6 @@ func TestPageEditsTypedState(t *testing.T) {
 		page.click("#submit")
 	}
 	awaitText("#keys th", "checkout")
-	page.await(`location.hash === ""`)
 	page.screenshot("live-page-state")
 	page.evaluate(`window.confirm = () => true; 0`)
 

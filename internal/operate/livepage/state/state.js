@@ -13,15 +13,8 @@ let pageEnds = []; // the last key of each earlier page
 let shownPage;
 let timer, latestRequest;
 
-// takeToken moves the token of the link out of the address bar.
-function takeToken() {
-  if (!location.hash) return;
-  sessionStorage.setItem("token", location.hash.slice(1));
-  history.replaceState(null, "", location.pathname);
-}
-
 async function request(path, options) {
-  const answer = await fetch(path, { ...options, headers: { Authorization: `Bearer ${sessionStorage.getItem("token")}` } });
+  const answer = await fetch(path, options);
   if (!answer.ok) throw new Error((await answer.text()).trim());
   return answer.json();
 }
@@ -87,7 +80,7 @@ function showField() {
   show("hint", hint());
   find("clear").hidden = !access.can_edit || field?.status !== "dropped";
   find("editor").hidden = !access.can_edit || !field?.members;
-  find("pages").hidden = !access.can_read || !field?.key_type;
+  find("pages").hidden = !field?.key_type;
   find("key").required = Boolean(field?.key_type);
   find("key").hidden = !field?.key_type;
   find("text").placeholder = isCounter ? "amount" : "value as JSON";
@@ -98,7 +91,6 @@ function hint() {
   if (!field) return "No running member describes any typed state.";
   if (field.status === "dropped") return "This field is no longer in the schema, but its keys still take memory.";
   if (field.status === "unknown") return "No running member describes this field. Start a service that uses it.";
-  if (!access.can_read) return 'To see keys and values, run "hearsay ui" and open its link to the typed state.';
   if (field.status === "conflict") return "Other members describe this field differently, and may ignore these values.";
   return access.can_edit ? "" : 'To make changes, run "hearsay ui -edit".';
 }
@@ -107,7 +99,7 @@ function hint() {
 async function loadKeys() {
   clearTimeout(timer);
   latestRequest?.abort();
-  if (!access.can_read || !field?.members || document.hidden) return;
+  if (!field?.members || document.hidden) return;
   const { signal } = latestRequest = new AbortController();
   const query = new URLSearchParams({ ...target(field), prefix: find("prefix").value });
   if (pageEnds.length) query.set("after", pageEnds.at(-1));
@@ -182,7 +174,5 @@ find("refresh").onclick = loadFields;
 find("prefix").oninput = () => turnTo([]);
 find("previous").onclick = () => turnTo(pageEnds.slice(0, -1));
 document.addEventListener("visibilitychange", loadKeys);
-addEventListener("hashchange", () => location.reload());
 
-takeToken();
 loadFields();
