@@ -76,7 +76,7 @@ func ExampleMethod() {
 		}
 	}
 	ctx := context.Background()
-	config := hearsay.Config{Cluster: "example", Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}}
+	config := hearsay.Config{Cluster: "example", Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")}}
 	var node *hearsay.Node
 	for _, config.NodeID = range []string{"n1", "n2"} {
 		var err error

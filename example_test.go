@@ -17,7 +17,7 @@ func Example() {
 	config := hearsay.Config{
 		NodeID:    "node-1",
 		Cluster:   "example",
-		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
+		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")},
 	}
 	first, err := hearsay.Start(ctx, config)
 	if err != nil {

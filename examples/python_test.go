@@ -100,7 +100,7 @@ func testPythonWithoutContact(t *testing.T, agent string) {
 	service := start(t, "python3", readmeArguments(t, "python3", changes)...)
 	service.Await(t, `agent: .*`+seed.LocalAddr().String())
 	awaitAnswer(t, http.MethodGet, port, "/", `{"error": "the agent has not found its cluster yet: try again"}`)
-	node, _ := startGoMember(t, udp.Config{Conn: seed, Insecure: true})
+	node, _ := startGoMember(t, udp.Config{Conn: seed})
 	const known = `{"motto": "hello", "members": {"go": {}, "py1": {"language": "python"}}`
 	awaitAnswer(t, http.MethodGet, port, "/", known+`}`)
 	if err := node.Quarantine(hearsay.QuarantineTarget{ID: "py1"}, time.Hour); err != nil {
@@ -113,7 +113,7 @@ func testPythonWithoutContact(t *testing.T, agent string) {
 func transportsOf(t *testing.T, network string) (transport.Opener, []string) {
 	anyPort := netip.MustParseAddrPort("127.0.0.1:0")
 	if network == "udp" {
-		return udp.Config{Listen: anyPort, Insecure: true}, []string{"-listen", anyPort.String()}
+		return udp.Config{Listen: anyPort}, []string{"-listen", anyPort.String()}
 	}
 	dir := t.TempDir()
 	ca, err := devca.New("chat", devca.Options{})

@@ -65,7 +65,7 @@ func TestErrorsNameSettingsAsTyped(t *testing.T) {
 		{"", check + "-changes-file junk", "agent: -changes-file: "},
 		{"", check + "-set observer=true", "seeds_file"},
 		{"", check + "-set observer=true -set roles=a -join localhost", "app_version"},
-		{"", check + "-set udp.plaintext=send", "udp.insecure"},
+		{"", check + "-set udp.plaintext=send", "udp.key_file"},
 		{"", check + "-set seeds_file=missing", "agent: -set seeds_file: "},
 		{"", check + "-set state_file=missing/x", "agent: -set state_file"},
 		{"", check + "-config quic.yaml", "agent: quic.ca_file"},

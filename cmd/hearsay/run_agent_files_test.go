@@ -62,7 +62,7 @@ func TestDataDirFindsTheFilesOfSingleSettings(t *testing.T) {
 		requireAll(t, h.mustRun(t, "status", "-admin", a.address), "generation 2.")
 
 		// A command that reads the agent's settings leaves its files alone.
-		h.mustRun(t, "members", "-config", configure(t, "seeds: ['%s']\nprobe_interval: 100ms\n", a.bound))
+		h.mustRun(t, "members", "-config", configure(t, "seeds: ['%s']\nprobe_interval: 100ms\nudp: {listen: '127.0.0.1:0', insecure: true}\n", a.bound))
 		requireFiles(t, dir, "changes.json kv.db node.state")
 	})
 }

@@ -122,7 +122,7 @@ func TestReloadReadsTheSeedsFile(t *testing.T) {
 		t.Chdir(t.TempDir())
 		seed := h.startAgent(t, "seed")
 		writeConfiguration(t, "seeds", "# none yet")
-		h.startWithFile(t, "cluster: test\nseeds_file: seeds\nseed_interval: 1h")
+		h.startWithFile(t, "cluster: test\nudp: {insecure: true}\nseeds_file: seeds\nseed_interval: 1h")
 		time.Sleep(10 * time.Minute) // the retries are minutes apart by then
 		writeConfiguration(t, "seeds", seed.bound)
 		requireAll(t, h.mustRun(t, "reload"), "changed: seeds_file")

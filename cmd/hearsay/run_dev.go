@@ -239,7 +239,7 @@ func (d *dev) opener(ctx context.Context) (open func(id string) (transport.Opene
 	remove = func() {}
 	switch d.transport {
 	case udp.NetworkName:
-		return func(string) (transport.Opener, error) { return udp.Config{Listen: loopback, Insecure: true}, nil }, remove, nil
+		return func(string) (transport.Opener, error) { return udp.Config{Listen: loopback}, nil }, remove, nil
 	case memory.NetworkName:
 		network, err := memory.NewNetwork(memory.NetworkConfig{Link: memory.Link{Latency: time.Millisecond, Spread: time.Millisecond}})
 		if err != nil {

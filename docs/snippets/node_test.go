@@ -19,7 +19,7 @@ import (
 func startWebNode() *hearsay.Node {
 	cfg := hearsay.Config{
 		NodeID: "n1", Cluster: "demo",
-		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
+		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")},
 	}
 	cfg.Services = map[string]string{"http": ":8080"}
 	cfg.Roles = []string{"web"}

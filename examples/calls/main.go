@@ -45,7 +45,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	opener := udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true} // beyond loopback, give UDP a key
+	opener := udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")} // beyond loopback, give UDP a key
 	var seeds []string
 	var servers []*server
 	for _, m := range members {

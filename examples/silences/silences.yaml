@@ -6,5 +6,4 @@ seeds: [127.0.0.1:7301, 127.0.0.1:7302, 127.0.0.1:7303] # the same on all member
 services:
   http: 127.0.0.1:8301
 udp:
-  listen: 127.0.0.1:7301
-  insecure: true # on one host only: use a key otherwise
+  listen: 127.0.0.1:7301 # for other hosts, also give key_file

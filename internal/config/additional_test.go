@@ -69,7 +69,7 @@ func TestProblemsOfSeveralTransports(t *testing.T) {
 		{"additional_transports: [udp]", "additional_transports: [udp, udp]", `hearsay.yaml:5: additional_transports: repeats "udp": remove it`},
 		{"additional_transports: [udp]", "additional_transports: [memory]", `hearsay.yaml:5: additional_transports: entry 1: "memory" is not one of udp, quic`},
 		{"additional_transports: [udp]", "additional_transports: {udp: true}", `hearsay.yaml:5: additional_transports: is a section: write a list`},
-		{"  insecure: true\n", "", `hearsay.yaml: udp.key_file: is not set`},
+		{"127.0.0.1:0\n  insecure: true\n", "0.0.0.0:0\n", `hearsay.yaml: udp.key_file: is not set`},
 		{"203.0.113.7:9001", "0.0.0.0:9001", `hearsay.yaml:10: udp.advertise: "0.0.0.0:9001" is not the address of one node`},
 		{"  ca_file: ca.pem\n", "", `hearsay.yaml: quic.ca_file: is missing`},
 	} {

@@ -40,7 +40,8 @@ func (r *reader) checkTransport(name, transport string) {
 		if r.places["udp.insecure"].isReported || r.places["udp.key_file"].isReported {
 			c.Insecure, c.KeyFile, c.Plaintext = true, "", "" // the choice is unknown: report no problem that follows from it
 		}
-		if s.hasTLS() && c.KeyFile == "" && !c.Insecure {
+		needsKey := !c.Insecure && !c.Listen.Addr().IsLoopback()
+		if s.hasTLS() && needsKey && c.KeyFile == "" {
 			r.reportSetting("udp.key_file", Problem{Source: name, Field: "udp.key_file"},
 				"is not set, and UDP cannot use the certificates of the section tls: "+udpKeyRemedy)
 		}

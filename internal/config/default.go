@@ -41,12 +41,12 @@ func (r *reader) setDefaultAddresses() {
 	if s.Transport != "udp" || r.isSet("udp.key_file") || r.isSet("udp.insecure") {
 		return
 	}
-	// Without a key and without a choice of plaintext, only this host can reach the node.
+	// Without a key and without a choice of plaintext, only this host can reach the node. The transport then uses the user's key.
 	if !r.isSet("udp.listen") {
 		s.UDP.Listen = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), DefaultPort)
 	}
 	// If listen has a problem, report only that one.
-	s.UDP.Insecure = s.UDP.Listen.Addr().IsLoopback() || r.places["udp.listen"].isReported
+	s.UDP.Insecure = r.places["udp.listen"].isReported
 }
 
 // allAddresses returns the address that stands for all addresses of a host. Transports also accept

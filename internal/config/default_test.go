@@ -34,10 +34,10 @@ func TestDefaultAddressDependsOnKey(t *testing.T) {
 		listen   string
 		insecure bool
 	}{
-		"":                                      {"127.0.0.1:7946", true},
+		"":                                      {"127.0.0.1:7946", false},
 		"key_file: keys":                        {"[::]:7946", false},
 		"insecure: true":                        {"[::]:7946", true},
-		"listen: '[::1]:9'":                     {"[::1]:9", true},
+		"listen: '[::1]:9'":                     {"[::1]:9", false},
 		"listen: 192.0.2.1:9\n  insecure: true": {"192.0.2.1:9", true},
 	} {
 		s, err := Parse("x.yaml", []byte("udp:\n  "+source+"\n"), nil, nil)

@@ -17,7 +17,7 @@ func TestValuesHaveTheirSources(t *testing.T) {
 	for _, want := range []Value{
 		{"cluster", `"b"`, "HEARSAY_CLUSTER"}, {"probe_interval", "2s", "HEARSAY_PROBE_INTERVAL"}, {"state_budget", "64KiB", "x.yaml:3"},
 		{"seeds", `["s:7946"]`, "x.yaml:4"}, {"state_file", `"n1.json"`, "x.yaml:5"}, {"labels", `{"x": "1", "y": "2"}`, "flag"},
-		{"udp.listen", "127.0.0.1:7946", "default"}, {"udp.insecure", "true", "default"}, {"gossip_interval", "a fifth of probe_interval", "default"},
+		{"udp.listen", "127.0.0.1:7946", "default"}, {"udp.insecure", "false", "default"}, {"gossip_interval", "a fifth of probe_interval", "default"},
 	} {
 		if !slices.Contains(values, want) {
 			t.Errorf("%v is not in %v", want, values)

@@ -47,8 +47,8 @@ func TestTransportsInheritCommonSettings(t *testing.T) {
 		{anyTransport, "tls.key_file=other", "udp.key_file=keys", ""},
 
 		// Plaintext.
-		{"", "listen=127.0.0.1:7947", "udp.listen=127.0.0.1:7947 udp.insecure=true", ""},
-		{tlsLine, "listen=127.0.0.1:7947", "udp.insecure=true", ""},
+		{"", "listen=127.0.0.1:7947", "udp.listen=127.0.0.1:7947 udp.insecure=false", ""},
+		{tlsLine, "listen=127.0.0.1:7947", "udp.insecure=false", ""},
 		{tlsLine, "", "udp.listen=127.0.0.1:7946", "reaches only this host"},
 		{tlsLine, "udp.insecure=true", "udp.listen=[::]:7946", "runs in plaintext"},
 		{anyTransport, "udp.plaintext=send", "udp.plaintext=send", "accepts plaintext"},

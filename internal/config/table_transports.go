@@ -67,13 +67,12 @@ func udpSettings(s *Settings) []Setting {
 		File("udp.key_file", &s.UDP.KeyFile,
 			"File of shared keys, one per line in base64, as created by `hearsay keygen`. The first key encrypts, and any key "+
 				"can decrypt. Reloaded when it changes. Agent flag: `-key`.").
-			WithDefault("none. Required unless `insecure` is true or `listen` is a loopback address"),
+			WithDefault("none. Required unless `insecure` is true or `listen` is a loopback address, where the node uses the key of its user"),
 		Duration("udp.reload_interval", bounds.MinReloadInterval, bounds.MaxReloadInterval, udp.DefaultReloadInterval,
 			&s.UDP.ReloadInterval,
 			"How often to check `key_file` for changes."),
 		Boolean("udp.insecure", &s.UDP.Insecure,
-			"Runs without encryption or authentication, so any host that can reach the port can join. Agent flag: `-insecure`.").
-			WithDefault("true if there is no `key_file` and `listen` is a loopback address, else false"),
+			"Runs without encryption or authentication, so any host that can reach the port can join. Agent flag: `-insecure`."),
 		Choice("udp.plaintext", []string{string(udp.PlaintextSend), string(udp.PlaintextAccept), string(udp.PlaintextRefuse)},
 			&s.UDP.Plaintext,
 			"How a node with keys treats plaintext while you [encrypt a running cluster](../operate/switch-transport.md). `send`"+

@@ -47,8 +47,9 @@ const (
 
 // Config is the configuration of a UDP transport. It implements transport.Opener.
 //
-// Set either Listen or Conn, and one of KeyFile, Keys and Insecure. For every other
-// field, the zero value stands for the default.
+// Set either Listen or Conn, and one of KeyFile, Keys and Insecure. On a loopback address, you
+// can omit all three: the transport then uses a key that only the user of this process can
+// read. For every other field, the zero value stands for the default.
 type Config struct {
 	// Listen is the address to bind. Use :: for all addresses of this host, IPv4 and
 	// IPv6, 0.0.0.0 for its IPv4 addresses, or one of its addresses. On a system
@@ -181,8 +182,8 @@ func (c Config) Validate() error {
 	return errors.Join(problems...)
 }
 
-// validateKeys checks that exactly one of KeyFile, Keys and Insecure is set, and that
-// Plaintext fits.
+// validateKeys checks that exactly one of KeyFile, Keys and Insecure is set, or none
+// on loopback, and that Plaintext fits.
 func (c Config) validateKeys() error {
 	switch {
 	case !slices.Contains([]Plaintext{"", PlaintextSend, PlaintextAccept, PlaintextRefuse}, c.Plaintext):
@@ -196,7 +197,9 @@ func (c Config) validateKeys() error {
 		return errors.New("Plaintext is set without keys: replace Insecure by the cluster's keys, or remove Plaintext")
 	case c.Keys != nil && c.Keys.isEmpty():
 		return fmt.Errorf("Keys: %w: create the keyring with NewKeyring", ErrNoKey)
-	case c.Insecure, c.KeyFile != "", c.Keys != nil:
+	case c.usesUserKey() && c.Plaintext != "":
+		return errors.New("Plaintext is set without keys: give the cluster's keys in KeyFile, or remove Plaintext")
+	case c.Insecure, c.KeyFile != "", c.Keys != nil, c.usesUserKey():
 		return nil
 	}
 	return fmt.Errorf("KeyFile is not set: %w: give the file with the cluster's keys, which \"hearsay keygen -file FILE\" creates, "+

@@ -29,7 +29,9 @@ func TestConfigIsValidated(t *testing.T) {
 		{"defaults", func(*Config) {}, ""},
 		{"no address", func(c *Config) { c.Listen = netip.AddrPort{} }, "Listen"},
 		{"multicast", func(c *Config) { c.Listen = netip.MustParseAddrPort("224.0.0.1:1") }, "Listen"},
-		{"neither key nor plaintext", func(c *Config) { c.Insecure = false }, "hearsay keygen"},
+		{"neither key nor plaintext", func(c *Config) { c.Insecure, c.Listen = false, netip.MustParseAddrPort("[::]:0") }, "hearsay keygen"},
+		{"neither, on loopback", func(c *Config) { c.Insecure = false }, ""},
+		{"a step without keys", func(c *Config) { c.Insecure, c.Plaintext = false, PlaintextSend }, "remove Plaintext"},
 		{"plaintext with a key file", func(c *Config) { c.KeyFile = "keys" }, "Insecure"},
 		{"plaintext with keys", func(c *Config) { c.Keys = keyringOf(NewKey()) }, "Insecure"},
 		{"plaintext and a step of its removal", func(c *Config) { c.Plaintext = PlaintextSend }, "replace Insecure"},
@@ -81,7 +83,7 @@ func TestConfigIsValidated(t *testing.T) {
 }
 
 func TestOpenWithoutKeyFails(t *testing.T) {
-	opened, err := Config{Listen: addressOf4}.Open(transporttest.LocalNode("a"))
+	opened, err := Config{Listen: netip.MustParseAddrPort("0.0.0.0:0")}.Open(transporttest.LocalNode("a"))
 	if !errors.Is(err, ErrNoKey) {
 		t.Fatalf("Open: %v, %v; want ErrNoKey", opened, err)
 	}

@@ -110,7 +110,7 @@ func TestFailedOpenLeavesConnOpen(t *testing.T) {
 		want   string
 	}{
 		"Listen is also set":   {Config{Listen: addressOf4, Conn: conn, Insecure: true}, "remove one"},
-		"no key":               {Config{Conn: conn}, "KeyFile"},
+		"an empty ring":        {Config{Conn: conn, Keys: new(Keyring)}, "NewKeyring"},
 		"key file not found":   {Config{Conn: conn, KeyFile: t.TempDir() + "/none"}, "keygen"},
 		"not a UDP connection": {Config{Conn: unixConn(t), Insecure: true}, "*net.UnixAddr"},
 	} {

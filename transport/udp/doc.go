@@ -37,8 +37,12 @@
 //     datagram is more than 10 s old. With a wrong clock, it continues the old session and
 //     seals two datagrams with the same nonce. An attacker can then decrypt them.
 //
-// Without keys, Open returns an error unless Config.Insecure is set. Then datagrams are
-// in plaintext, and Open logs a warning.
+// On a loopback address, a transport without keys uses the key of its user. The first one
+// creates it as hearsay/loopback.key in $XDG_STATE_HOME, or in ~/.local/state. Without a
+// writable home, it is in the user's folder among the temporary files.
+//
+// On any other address, Open returns an error without keys, unless Config.Insecure is set.
+// Then datagrams are in plaintext, and Open logs a warning.
 //
 // The transport never answers a datagram by itself. If the sender's configuration differs,
 // the transport logs the cause and the source address, at most once a minute for each cause.

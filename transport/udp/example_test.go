@@ -52,7 +52,7 @@ func Example() {
 }
 
 func ExampleConfig_Open_withoutKey() {
-	_, err := udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")}.
+	_, err := udp.Config{Listen: netip.MustParseAddrPort("[::]:0")}.
 		Open(transport.LocalNode{NodeID: "alice", Cluster: "example"})
 	fmt.Println(err)
 	// Output:

@@ -2,6 +2,7 @@ package udp
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
@@ -34,9 +35,25 @@ var knownProblems = []transport.Problem{
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU to 1,280 bytes, or lower udp.max_datagram_bytes"},
 }
 
+// problemsWithUserKey is knownProblems for a transport that has no key file to copy.
+func problemsWithUserKey() []transport.Problem {
+	problems := slices.Clone(knownProblems)
+	for i, p := range problems {
+		switch p.Text {
+		case otherKey:
+			problems[i].Remedy = "without key settings, a node admits only those of the same user and home; " +
+				"if the senders belong here, give all nodes one udp.key_file"
+		case refusedPlaintext:
+			problems[i].Remedy = "release 0.6 sends plaintext on loopback: restart all nodes without a key together, " +
+				"or set udp.insecure on all of them, with a loopback address in udp.listen"
+		}
+	}
+	return problems
+}
+
 // problems returns the faults for Info.
 func (t *Transport) problems() []transport.Problem {
-	found := t.mismatches.Problems(knownProblems)
+	found := t.mismatches.Problems(t.knownProblems)
 	if t.keyFile != nil {
 		if p := t.keyFile.problem.Load(); p != nil {
 			found = append(found, *p)

@@ -37,6 +37,14 @@ type newSocket func(net.PacketConn, socket.Options) (socket.Socket, error)
 // open opens a transport with a valid configuration that has no missing values.
 func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport, error) {
 	logger := cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", NetworkName)
+	problems := knownProblems
+	if c.usesUserKey() {
+		keys, err := NewKeyring(userKey(userKeyFolders(), logger))
+		if err != nil {
+			return nil, err
+		}
+		c.Keys, problems = keys, problemsWithUserKey()
+	}
 	format, file, err := c.format(local, logger)
 	if err != nil {
 		return nil, err
@@ -74,6 +82,7 @@ func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport
 	}
 	t := newTransport(c, local, conn, bound, s, format, inbox)
 	t.keys, t.keyFile, t.mismatches = c.Keys, file, mismatch.NewLog(logger)
+	t.knownProblems = problems
 	if file != nil {
 		t.keys = file.keys
 	}

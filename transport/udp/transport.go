@@ -37,6 +37,8 @@ type Transport struct {
 	keyFile *keyFile // nil if there is no file to watch
 	// mismatches logs peers whose configuration differs.
 	mismatches *mismatch.Log
+	// knownProblems has the remedy for each message of mismatches.
+	knownProblems []transport.Problem
 	// filtered is Info.LastFiltered.
 	filtered mismatch.Filtered
 	// selector chooses between the addresses of this host.

@@ -95,7 +95,7 @@ func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
 	cfg.Cluster, cfg.PauseTolerance = c.name, NoDeaths
 	switch c.transport {
 	case "udp":
-		cfg.Transport = udp.Config{Listen: anyPort, Insecure: true}
+		cfg.Transport = udp.Config{Listen: anyPort}
 	case "tcp":
 		q := c.quicConfig(cfg.NodeID)
 		cfg.Transport = tcp.Config{Listen: anyPort, CertFile: q.CertFile, KeyFile: q.KeyFile, CAFile: q.CAFile}

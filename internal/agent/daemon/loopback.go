@@ -31,8 +31,10 @@ func (a *Daemon) checkLoopback(s *config.Settings, log *slog.Logger) error {
 		log.Warn("a seed is on another host, but "+bound, "seed", seed)
 	case i < 0 && s.UDP.Insecure:
 		log.Info("only nodes on this host can join; to accept other hosts, " + key)
+	case i < 0 && s.UDP.KeyFile == "":
+		log.Info("only nodes on this host can join, and only those of this user; to accept others, " + key)
 	case i < 0:
-	case !s.UDP.Insecure:
+	case s.UDP.KeyFile != "":
 		log.Warn("-join names another host, but "+bound, "join", a.Seeds[i])
 	case needsKey && isDefault:
 		return Usagef("-join %s: without a key, the agent reaches only this host: %s", a.Seeds[i], key)

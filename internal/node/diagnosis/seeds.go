@@ -45,7 +45,7 @@ func (f *Facts) whyNoSeed() (problem, remedy string) {
 	if f.isConfinedToHost() {
 		network := f.Transport.Networks[0]
 		remedy = fmt.Sprintf("set %s.listen to an address that other hosts reach", network)
-		if len(f.Keys) == 0 {
+		if network == "udp" {
 			remedy = "set udp.key_file to a copy of the cluster's key file, because without a key an agent listens only on loopback; or " + remedy
 		}
 		return fmt.Sprintf("it listens on %v, so it cannot reach the seeds on other hosts at %s", f.Transport.LocalAddr, addressList(f.Seeds)), remedy

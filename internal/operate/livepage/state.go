@@ -33,7 +33,9 @@ type StatePage struct {
 
 // StateReader is the part of a typedstate.Client that the page reads with.
 type StateReader interface {
+	// Catalog lists the fields.
 	Catalog(ctx context.Context, isLocal bool) (typedstate.Catalog, error)
+	// Entries yields the keys of a field.
 	Entries(ctx context.Context, q typedstate.Query) iter.Seq2[typedstate.Entry, error]
 }
 
