@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/placement/placementtest"
 )
 
 // logKeys is the number of keys to which several writers append, and logWriters the number of writers of each.
@@ -17,7 +19,7 @@ const logKeys, logWriters = 3, 2
 // one, but a lost append stays lost.
 type load struct {
 	*cluster
-	writes writeLog
+	writes placementtest.Writes
 	// appended has the confirmed words of each log.
 	appended [logKeys][]string
 	// losses counts how often each log was lost.
