@@ -67,7 +67,7 @@ type AnyNode interface {
 	// Caller is for [Method].
 	Caller
 
-	// Now reads the wall clock.
+	// Now returns the cluster time.
 	Now() time.Time
 	// After calls do once after a time. do must not wait.
 	After(d time.Duration, do func()) (stop func())
@@ -102,8 +102,12 @@ type AnyNode interface {
 // blocks the node: it skips views. The loop exits when ctx is done or the node stops.
 func (n *Node) Views(ctx context.Context) iter.Seq[*View] { return n.core.Views(ctx) }
 
-// Now is time.Now.
-func (*Node) Now() time.Time { return time.Now() }
+// Now returns the cluster time. That is time.Now, unless the clock of this host differs from the median of the members' clocks by
+// more than a second. Use it for times that other members read, such as an expiry, and WithTimeout for deadlines.
+//
+// A node compares clocks only once it has cluster state, a sharded service or a job. The first result can make the time jump.
+// clusterstate.Store.WaitLoaded waits for it.
+func (n *Node) Now() time.Time { return n.core.Now() }
 
 // After calls do once after a time, unless stop is called first or the node has stopped. do must not wait: it can
 // start a function that does with Go.

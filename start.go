@@ -184,6 +184,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	}
 	n.core.Addresses = addresses
 	n.core.SetScheduler(n)
+	n.core.SetClocks(n.clocks)
 	n.quarantines.Restore(cfg.files(), log, n.core.Coordinator)
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", errortext.Cause(err))

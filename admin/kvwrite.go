@@ -21,7 +21,7 @@ import (
 // KVWrite is one change of a key, for Client.WriteKV. KVSet, KVRemove and KVAdd return one.
 type KVWrite struct{ write kvWrite }
 
-// KVSet sets the value of a key that is not a counter. The value expires after lifetime, by the node's clock, or never
+// KVSet sets the value of a key that is not a counter. The value expires after lifetime, by the cluster time, or never
 // if lifetime is 0.
 func KVSet(key string, value []byte, lifetime time.Duration) KVWrite {
 	w := kvWrite{Set: new(exactjson.Text(key)), kvValue: kvValueOf(append([]byte{}, value...))}
@@ -173,14 +173,13 @@ func (h *handler) writeKV(ctx context.Context, body *kvRequest) (_ any, err erro
 		}
 		defer release()
 	}
-	if err := applyAll(kv, body.Writes); err != nil {
+	if err := applyAll(kv, body.Writes, h.lifetimesBegin(ctx, body.Writes)); err != nil {
 		return empty{}, err
 	}
 	return empty{}, h.awaitMembers(ctx, int(body.Wait), cmp.Or(time.Duration(body.Timeout), h.RequestTimeout))
 }
 
-func applyAll(kv *kvv1.KVState, writes kvWrites) error {
-	now := time.Now()
+func applyAll(kv *kvv1.KVState, writes kvWrites, now time.Time) error {
 	err := kv.Update(func(tx *kvv1.KVState) error {
 		for i := range writes {
 			if err := writes[i].apply(tx, now); err != nil {

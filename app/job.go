@@ -11,8 +11,10 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
+	"github.com/hearsay-gossip/hearsay/internal/node/clustertime"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // A job is a lock of the quorum. Its holder runs the function, and stores the time of each successful run as the lock's value. The
@@ -25,7 +27,7 @@ const (
 	// The wait after a failed run doubles from firstRetry to lastRetry, but is never longer than the period.
 	firstRetry = time.Second
 	lastRetry  = 5 * time.Minute
-	// longestSleep limits how late a job notices a step of the wall clock.
+	// longestSleep limits how late a job notices a step of the cluster time.
 	longestSleep = time.Minute
 )
 
@@ -59,7 +61,7 @@ func (a *App) Job(name string, period time.Duration, run func(ctx context.Contex
 func (a *App) JobAt(
 	name string, next func(time.Time) time.Time, run func(ctx context.Context, due time.Time, token uint64) error,
 ) error {
-	return a.startJob(name, calendar{next: next, started: a.Now().Round(0)}, run)
+	return a.startJob(name, calendar{next}, run)
 }
 
 type jobFunc func(ctx context.Context, due time.Time, token uint64) error
@@ -74,6 +76,8 @@ func (a *App) startJob(name string, when schedule, run jobFunc) error {
 		a.Logger().Error("job not started", "job", name, "error", err) // nothing else would show an ignored result
 		return fmt.Errorf("app: job %.64q: %w", name, err)
 	}
+	j.clock = nodeapi.Of(a).Host.Clock()
+	j.started, _ = nodeapi.Of(a).Clocks()
 	a.Go(j.compete)
 	return nil
 }
@@ -84,6 +88,10 @@ type job struct {
 	name     string
 	schedule schedule
 	run      jobFunc
+	clock    *clustertime.Clock
+	// started is when this member started the job, on its monotonic clock. A new job counts from then, because the wait for the lock
+	// can outlast a due time.
+	started membership.Instant
 
 	// These fields are valid while this member holds the lock.
 
@@ -136,15 +144,22 @@ func (j *job) lead(tenure locks.Tenure, token uint64) error {
 
 // step runs the job if it is due, and otherwise waits for a while.
 func (j *job) step(tenure locks.Tenure, token uint64) {
-	now := j.app.Now().Round(0) // the wall clock alone, as other members compare it
-	if origin := j.schedule.origin(); j.last.at.IsZero() && !origin.IsZero() {
-		j.record(tenure, jobRecord{at: origin})
+	_ = j.clock.AwaitCheck(tenure)
+	clock := j.clock.Now()
+	if !clock.IsChecked {
+		j.sleep(tenure, time.Second)
 		return
 	}
-	if compared := j.last.comparedWith(now); compared != j.last {
+	if j.last.at.IsZero() && !j.schedule.runsAtOnce() {
+		elapsed, _ := nodeapi.Of(j.app).Clocks()
+		j.record(tenure, jobRecord{at: clock.Latest.Add(-elapsed.Sub(j.started))})
+		return
+	}
+	if compared := j.last.comparedWith(clock.Latest); compared != j.last {
 		j.record(tenure, compared)
 		return
 	}
+	now := clock.Earliest
 	due, err := j.schedule.due(j.last, now)
 	switch {
 	case err != nil:

@@ -26,8 +26,9 @@ type jobRecord struct {
 	at time.Time
 	// isRun is true if a successful run began at that time.
 	isRun bool
-	// doubtedSince is since when that time lies far in the future of the holder's clock, or zero. A calendar counts from then, so
-	// that a clock which was ahead does not hold up the job. The time itself is kept, because the present clock may be the wrong one.
+	// doubtedSince is since when that time lies far in the future of the cluster time, or zero. That takes a majority of wrong clocks,
+	// as in a cluster of one. A calendar counts from then, so that clocks which were ahead do not hold up the job. The time itself is
+	// kept, because the present clocks may be the wrong ones.
 	doubtedSince time.Time
 }
 

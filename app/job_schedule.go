@@ -12,7 +12,7 @@ import (
 
 const (
 	shortestPeriod = time.Second
-	// clockTolerance is the least difference between the members' clocks that repeats no run.
+	// clockTolerance is how far the cluster time can go back without a repeated run.
 	clockTolerance = time.Minute
 )
 
@@ -20,8 +20,8 @@ const (
 type schedule interface {
 	// check returns the mistake in the program's argument, if any.
 	check() error
-	// origin returns the time from which a new job counts, or zero if it runs at once.
-	origin() time.Time
+	// runsAtOnce reports whether a new job is due.
+	runsAtOnce() bool
 	// due returns the time of the next run, which may have passed, or zero if there is none.
 	due(last jobRecord, now time.Time) (time.Time, error)
 	// periodAfter returns the time from one due time to the next, or 0 if none follows.
@@ -38,10 +38,10 @@ func (p periodic) check() error {
 	return nil
 }
 
-func (periodic) origin() time.Time { return time.Time{} }
+func (periodic) runsAtOnce() bool { return true }
 
 func (p periodic) due(last jobRecord, now time.Time) (time.Time, error) {
-	wasClockAhead := last.at.Sub(now) > max(p.period, clockTolerance)
+	wasClockAhead := !last.doubtedSince.IsZero() && last.at.Sub(last.doubtedSince) > p.period
 	if !last.isRun || wasClockAhead {
 		return now, nil
 	}
@@ -51,11 +51,7 @@ func (p periodic) due(last jobRecord, now time.Time) (time.Time, error) {
 func (p periodic) periodAfter(time.Time) time.Duration { return p.period }
 
 // calendar is due at the times that a function of the program names.
-type calendar struct {
-	next func(time.Time) time.Time
-	// started is when this member started the job. A new job counts from then, because the wait for the lock can outlast a due time.
-	started time.Time
-}
+type calendar struct{ next func(time.Time) time.Time }
 
 func (c calendar) check() error {
 	if c.next == nil {
@@ -64,7 +60,7 @@ func (c calendar) check() error {
 	return nil
 }
 
-func (c calendar) origin() time.Time { return c.started }
+func (calendar) runsAtOnce() bool { return false }
 
 func (c calendar) due(last jobRecord, _ time.Time) (time.Time, error) {
 	return c.after(cmp.Or(last.doubtedSince, last.at))

@@ -32,7 +32,7 @@ package clusterstate
 //	store_close.go     Close and Leave: the handover to another member
 //	store_loss.go      whether writes are lost when a store without a file stops
 //	store_volume.go    whether the file is still needed after a stop
-//	store_clock.go     noticing a restored memory snapshot
+//	store_clock.go     the cluster time, and noticing a restored memory snapshot
 //	store_gc.go        deleting expired entries and old metadata
 //	store_report.go    metrics and findings
 //	store_private.go   access for other packages of this module

@@ -39,7 +39,7 @@ func (v *Value[V]) Changes(ctx context.Context) iter.Seq2[V, bool] { return v.fi
 // [Value]. Its methods are safe for concurrent use.
 //
 // Reads use the local replica and never block. They allocate only for messages and bytes, which they copy. A value is
-// treated as absent if it has expired by this member's clock, cannot be decoded, or was written with another type or
+// treated as absent if it has expired by the cluster time, cannot be decoded, or was written with another type or
 // merge rule.
 //
 // A write is visible locally at once and replicates in the background: see [Store.Wait]. A failed write changes
@@ -81,7 +81,7 @@ func (m *Map[K, V]) Conflicts(key K) []V {
 func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.field.all() }
 
 // Changes yields the current values, and then each key that changes or expires. A slow loop never blocks writers: it
-// skips to the latest value. If the wall clock jumps, the loop notices within a second.
+// skips to the latest value. If the cluster time jumps, the loop notices within a second.
 //
 // The loop exits when ctx is done, the store is closed or the node stops. Watching a handle that belongs to an Update
 // panics.

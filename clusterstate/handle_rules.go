@@ -188,7 +188,7 @@ func expiryOf(t *wire.Timestamp) int64 {
 	return max(millis, 1)
 }
 
-// lazyClock reads the wall clock on first use, and then keeps that time. Reading the clock costs more than finding an
+// lazyClock reads the cluster time on first use, and then keeps that time. Reading the clock costs more than finding an
 // entry, so reads do it only for entries with an expiry.
 type lazyClock struct {
 	// store supplies the clock. It is nil once millis is set.
@@ -202,7 +202,7 @@ func (c *lazyClock) hasReached(expires int64) bool { return expires != 0 && expi
 
 func (c *lazyClock) read() int64 {
 	if c.store != nil {
-		c.millis = max(c.store.node.Now().UnixMilli(), 1)
+		c.millis = max(c.store.clusterTime().Earliest.UnixMilli(), 1)
 		c.store = nil
 	}
 	return c.millis

@@ -26,7 +26,7 @@ type Change[K comparable, V any] struct {
 	Removed bool
 }
 
-// clockCheck is the longest sleep of a watch that has entries with an expiry. Timers do not notice when the wall clock
+// clockCheck is the longest sleep of a watch that has entries with an expiry. Timers do not notice when the cluster time
 // jumps.
 const clockCheck = time.Second
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/clusterstatetest"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/testschema/gen/after"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -121,6 +122,17 @@ func TestSlowWatchSkipsToTheLatest(t *testing.T) {
 	c.expectAfter(time.Second, &sums, "0", "2", "0")
 }
 
+// runWithoutJump runs until a node's cluster time has passed evenly for d. That time jumps when the node has compared its clock.
+func (c *controls) runWithoutJump(n *sim.Node, d time.Duration) {
+	for clock := nodeapi.Of(n).Host.Clock(); ; {
+		before := clock.Now().Earliest
+		c.check(c.Run(d))
+		if clock.Now().Earliest.Sub(before) == d {
+			return
+		}
+	}
+}
+
 // Watchers that apply all changes have what All has, and equal runs are equal.
 func TestWatchersFollowRandomHistories(t *testing.T) {
 	testenv.Slow(t)
@@ -152,7 +164,7 @@ func TestWatchersFollowRandomHistories(t *testing.T) {
 			default:
 				c.check(c.of(n).Bans.Set(key, banUntil(n.Now().Add(time.Duration(c.Rand().IntN(15_000))*time.Millisecond))))
 			}
-			c.check(c.Run(1001 * time.Millisecond))
+			c.runWithoutJump(n, 1001*time.Millisecond)
 			// A watch wakes less than a millisecond after an expiry.
 			c.check(c.Until(func() bool {
 				present := map[string]int64{}

@@ -102,9 +102,6 @@ type Store struct {
 	// sweepAt is the second of each minute in which expired entries are deleted. It is random, to spread the members'
 	// sweeps.
 	sweepAt int
-	// startMillis is the wall-clock time at which seconds was 0, in milliseconds since 1970. It starts from the local clock, and
-	// sweepExpired corrects it with the clocks of other members.
-	startMillis int64
 }
 
 // stage is a step in the life of a store. The order is reading, checking the file, open, handing over, ending; a store can skip
@@ -132,11 +129,16 @@ func (s *Store) IsLoaded() bool { return s.isLoaded.Load() }
 // up with its overlay peers. Until then, writes fail with [ErrNotLoaded] and reads may miss entries. Report your
 // service as ready only afterwards, so that a rolling restart preserves the state.
 //
+// WaitLoaded also lets the node compare its clock with those of the others, so that its Now is the cluster time.
+//
 // Once loaded, a store stays loaded, although its entries may be out of date while the node's view is not current.
 //
 // If ctx is done first, the error matches both ErrNotLoaded and the cause of ctx.
 func (s *Store) WaitLoaded(ctx context.Context) error {
 	err := s.await(ctx, func() (bool, error) { return s.ledger.IsLoaded, nil })
+	if err == nil {
+		s.awaitClock(ctx)
+	}
 	if err != nil && ctx.Err() != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()

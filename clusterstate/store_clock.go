@@ -1,9 +1,39 @@
 package clusterstate
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/clustertime"
 )
+
+// A store has two uses for time. Entries expire by the cluster time, and a jump of the host's own clock warns of a restored snapshot.
+
+// clusterTime returns the time by which entries expire.
+func (s *Store) clusterTime() clustertime.Time {
+	if clock := s.runtime.Host.Clock(); clock != nil {
+		return clock.Now()
+	}
+	now := s.node.Now() // of a detached store
+	return clustertime.Time{Earliest: now, Latest: now}
+}
+
+// awaitClock lets a comparison of the clocks end, so that the program's first reads and writes go by the cluster time. A store works
+// without that, so the end of ctx is no error.
+func (s *Store) awaitClock(ctx context.Context) {
+	if clock := s.runtime.Host.Clock(); clock != nil {
+		_ = clock.AwaitCheck(ctx)
+	}
+}
+
+// observeWallClock passes the host's own clock to the jumpDetector. The cluster time would hide a jump.
+func (s *Store) observeWallClock() {
+	if s.runtime.Clocks != nil { // a detached store has none
+		_, wall := s.runtime.Clocks()
+		s.clockJumps.observe(wall)
+	}
+}
 
 const (
 	// maxClockStep is the longest expected time between two readings of the clock, which is read every second.
@@ -54,7 +84,7 @@ func (d *jumpDetector) take() (hasJumped bool) {
 // renewAfterClockJump gives the process a new writer ID if the clock has jumped. The caller holds s.mu, and must call
 // propagate afterwards, which advertises the ID.
 func (s *Store) renewAfterClockJump() {
-	s.clockJumps.observe(s.node.Now())
+	s.observeWallClock()
 	if s.clockJumps.take() {
 		s.ledger.Renew()
 	}

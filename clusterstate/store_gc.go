@@ -12,8 +12,8 @@ import (
 // This file frees memory. Store.tick drives it, and a write that finds the store full calls reclaimMemory. There are two
 // kinds of garbage.
 //
-// Expired entries are hidden from readers at once, but deleting them is replicated and cannot be undone. So a store first
-// checks its clock against its sync peers, the members to which it sends its changes.
+// Expired entries are hidden from readers at once, but deleting them is replicated and cannot be undone. So a store does
+// that only by a time that other members have confirmed.
 //
 // Metadata is needed only while concurrent writes may still be on their way, and goes once the cluster has been fully
 // connected for a while. A counter has one subtotal for each process. Removing it leaves counter resets, the tombstones of
@@ -26,79 +26,41 @@ const (
 	expiryMargin = time.Minute
 )
 
-// sweepExpired deletes the entries that are past expiryMargin by the local clock and that of every sync peer that responds.
-// Without any response it deletes nothing, so one wrong clock destroys no data. It makes no call unless the local clock
-// finds such entries.
+// sweepExpired deletes the entries that are past expiryMargin. It deletes nothing by a clock that it has not compared with others.
 func (s *Store) sweepExpired() {
-	now := s.node.Now()
-	entries := s.snapshot().ExpiredBy(now.Add(-expiryMargin).UnixMilli())
-	if len(entries) == 0 {
+	now := s.clusterTime()
+	if !now.IsChecked || !now.IsCompared {
 		return
 	}
-	earliest, ok := s.earliestClock(now)
-	if !ok {
-		return
-	}
-	entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return e.Expires() > earliest.Add(-expiryMargin).UnixMilli() })
+	entries := s.snapshot().ExpiredBy(now.Earliest.Add(-expiryMargin).UnixMilli())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closingErr == nil {
-		s.startMillis = earliest.UnixMilli() - int64(s.seconds)*1000
+	if s.closingErr == nil && len(entries) > 0 {
 		s.deleteExpired(entries)
 		s.propagate()
 	}
 }
 
-// earliestClock returns the earliest of the local time own and the sync peers' clocks. ok is false if no peer has
-// responded.
-func (s *Store) earliestClock(own time.Time) (earliest time.Time, ok bool) {
-	var ids []string
-	s.mu.Lock()
-	for _, peer := range s.peers {
-		ids = append(ids, peer.id)
-	}
-	s.mu.Unlock()
-	ctx, cancel := s.node.WithTimeout(s.running, callTimeout)
-	defer cancel()
-	answers, _ := clockMethod.CallEach(ctx, s.node, ids, nil)
-	millis := own.UnixMilli()
-	for _, a := range answers {
-		if a.Err == nil {
-			millis = min(millis, max(a.Response.Value, 0))
-			ok = true
-		}
-	}
-	return time.UnixMilli(millis), ok
-}
-
-// handleClock responds to earliestClock of another member.
+// handleClock tells the time to a member of release 0.6, which asks for it before it deletes expired entries.
 func (s *Store) handleClock(context.Context, *wire.Empty) (*wire.Int64Value, error) {
-	return &wire.Int64Value{Value: s.node.Now().UnixMilli()}, nil
+	return &wire.Int64Value{Value: s.clusterTime().Earliest.UnixMilli()}, nil
 }
 
-// expiredWithoutPeers returns the expired entries that a full store may delete if no other store is live to confirm the time. If
-// members with a store are shown as dead, they may be running behind a partition, so the uptime must confirm each expiry.
-// It counts the unconfirmed entries in s.keptExpired.
+// expiredWithoutPeers returns the expired entries that a full store may delete if no other store is live.
 func (s *Store) expiredWithoutPeers() []*ledger.Entry {
-	s.keptExpired = 0
-	if len(s.participants) > 0 {
+	if len(s.participants) > 0 || len(s.missingClocks()) > 0 {
 		return nil
 	}
-	entries := s.snapshot().ExpiredBy(s.node.Now().UnixMilli())
-	if all := len(entries); len(s.deadParticipants()) > 0 {
-		entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return !s.uptimeConfirmsExpiry(e) })
-		s.keptExpired = all - len(entries)
-	}
-	return entries
+	return s.snapshot().ExpiredBy(s.clusterTime().Earliest.UnixMilli())
 }
 
-// uptimeConfirmsExpiry reports whether e has expired by the store's count of seconds: the store has run for the entry's
-// whole lifetime, and its start time plus its uptime is past the expiry. This protects against a wall clock that has jumped
-// or was wrong from the start.
-func (s *Store) uptimeConfirmsExpiry(e *ledger.Entry) bool {
-	lifetime := e.Expires() - e.Stamp()
-	uptime := int64(s.seconds) * 1000
-	return lifetime >= 0 && lifetime <= uptime && e.Expires() <= s.startMillis+uptime
+// missingClocks returns the dead participants if the node has never compared its clock. They may be running behind a partition, and
+// a wrong clock must not delete their entries.
+func (s *Store) missingClocks() []string {
+	if s.clusterTime().IsCompared {
+		return nil
+	}
+	return s.deadParticipants()
 }
 
 func (s *Store) deleteExpired(entries []*ledger.Entry) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -83,11 +84,29 @@ func TestSurvivorOfTwoMakesRoomForAnImport(t *testing.T) {
 	r.must(err)
 }
 
-func TestSurvivorWhoseClockHasJumpedSaysWhatItWaitsFor(t *testing.T) {
+func TestSurvivorWhoseClockHasJumpedKeepsItsEntries(t *testing.T) {
 	r := survivorOfTwo(t)
 	r.node(0).ShiftClock(time.Hour)
 	r.must(r.Run(115 * time.Second))
-	if err := writeOps(r.store(0), setOp(3, 60_000)); !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), "2 expired entries wait for a second clock: start or forget n1") {
+	if err := writeOps(r.store(0), setOp(3, 60_000)); !errors.Is(err, ErrFull) {
+		t.Errorf("the write gives %v", err)
+	}
+}
+
+func TestSurvivorThatHasComparedNoClockSaysWhatItWaitsFor(t *testing.T) {
+	config := Config{Memory: minMemory}
+	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(i int) (Config, bool) { return config, i == 1 })
+	r.node(1).Crash()
+	r.must(r.Run(time.Minute))
+	store, err := Open(r.node(0), config)
+	r.must(err)
+	r.stores[r.node(0)] = store
+	now, _ := store.runtime.Clocks()
+	nodecore.Of(r.node(0)).Coordinator.AcceptView(now)
+	r.must(r.Until(store.IsLoaded, time.Minute))
+	r.must(r.writeFor(0, 1, 30_000, 2*time.Minute))
+	r.node(0).ShiftClock(time.Hour)
+	if err := writeOps(r.store(0), setOp(3, 60_000)); !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), "expired entries wait for a second clock: start or forget n1") {
 		t.Errorf("the write gives %v", err)
 	}
 }

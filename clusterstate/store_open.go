@@ -149,13 +149,12 @@ func (s *Store) start() error {
 	s.pending = map[string]pendingReason{}
 	s.restrictions = map[string][]uint64{}
 	s.foreignMembers = map[string]bool{}
-	s.startMillis = s.node.Now().UnixMilli()
-	s.clockJumps.observe(s.node.Now())
+	s.observeWallClock()
 	// The ID is random, so the members delete their expired entries in different seconds.
 	s.sweepAt = int(s.ledger.ID() % sweepSeconds)
 	s.detach = []func(){
 		// This is not part of tick: a large merge can hold up tick, and the delay would look like a jump of the clock.
-		s.node.Every(time.Second, func() { s.clockJumps.observe(s.node.Now()) }),
+		s.node.Every(time.Second, s.observeWallClock),
 		s.node.Every(time.Second, s.tick),
 	}
 	s.attachment.store.Store(s)
@@ -181,6 +180,7 @@ func (s *Store) start() error {
 func (s *Store) followViews() {
 	defer s.releaseFile() // a simulated crash runs only deferred calls
 	for view := range s.node.Views(s.running) {
+		s.runtime.Host.Clock().Follow()
 		s.mu.Lock()
 		s.isDeliveredViewCurrent = view.Freshness == hearsay.FreshnessCurrent
 		s.scheduleReconcile()

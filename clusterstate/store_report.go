@@ -36,8 +36,6 @@ type health struct {
 	asideFinding hearsay.Finding
 	// asideUntil is the value of Store.seconds until which asideFinding is reported, or 0.
 	asideUntil int
-	// keptExpired counts the expired entries that a full store could not delete, because nothing confirms its wall clock.
-	keptExpired int
 }
 
 // eventCounts has totals since Open.
@@ -59,9 +57,8 @@ func (s *Store) wasRecentlyFull() bool { return s.seconds < s.fullUntil }
 
 func (s *Store) fullRemedy() string {
 	const remedy = "remove entries, or raise the limit on all members"
-	// Deleting expired entries needs another member to confirm the time (store_gc.go), which dead members cannot do.
-	if dead := s.deadParticipants(); s.keptExpired > 0 && len(dead) > 0 {
-		return fmt.Sprintf("%d expired entries wait for a second clock: start or forget %s, or %s", s.keptExpired, listOf(dead), remedy)
+	if dead := s.missingClocks(); len(dead) > 0 {
+		return fmt.Sprintf("expired entries wait for a second clock: start or forget %s, or %s", listOf(dead), remedy)
 	}
 	return remedy
 }

@@ -101,7 +101,8 @@ func (g *Group) awaitTenures(ctx context.Context, isAwaited func(*tenure) bool) 
 // stopDeadline returns the time by which the holders of locks should stop: the deadline of ctx, but at least the length
 // of an ordinary lease from now.
 func (g *Group) stopDeadline(ctx context.Context) time.Time {
-	earliest := g.node.Now().Add(locktable.LeaseIntervals * g.session.interval)
+	_, wall := g.runtime.Clocks()
+	earliest := wall.Add(locktable.LeaseIntervals * g.session.interval)
 	deadline, _ := ctx.Deadline()
 	if deadline.After(earliest) {
 		return deadline

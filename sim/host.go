@@ -23,7 +23,7 @@ func (n *Node) ChangeAddress() {
 }
 
 // ShiftClock moves the wall clock of the host forward, or back for a negative time. It stays so after a restart. Timers and
-// timeouts do not notice it.
+// timeouts do not notice it. The cluster time, which Now returns, follows only most clocks, and takes up to two seconds for that.
 func (n *Node) ShiftClock(by time.Duration) {
 	n.cluster.apply(fmt.Sprintf("clock of %s shifts by %v", n.ID(), by), func() error {
 		n.node.ShiftHostWall(by)

@@ -158,8 +158,14 @@ func (n *Node) Findings() ([]hearsay.Finding, error) {
 // their total size in bytes.
 func (n *Node) Sent() (packets, bytes uint64) { return n.node.Sent() }
 
-// Now returns the reading of the node's wall clock. Each run begins on 1 January 2000.
-func (n *Node) Now() time.Time { return n.node.Wall() }
+// Now returns the cluster time, as the method of hearsay.Node does, or the wall clock of the host while no process runs. Each run
+// begins on 1 January 2000.
+func (n *Node) Now() time.Time {
+	if !n.Running() {
+		return n.node.Wall()
+	}
+	return n.machine.Now()
+}
 
 // Rand returns a source of random numbers for the service, derived from the seed. Each
 // process gets a different one.

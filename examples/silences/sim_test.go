@@ -122,7 +122,10 @@ func TestSimulatedConcurrentChanges(t *testing.T) {
 			t.Errorf("at %v, the silences are %v, want only %s, and %s for 9 hours", n[0].Now(), ends, short, extended)
 		}
 		for hour := range 721 { // the revocation outlasts the extension
-			n[3].ShiftClock(time.Hour)
+			for _, member := range n {
+				member.ShiftClock(time.Hour)
+			}
+			s.check(s.Run(2 * time.Second)) // the members compare their clocks
 			if ends := endsOf(s.request(n[3], http.MethodGet, "/silences")); ends == nil || !ends[expired].IsZero() {
 				t.Fatalf("after %d hours, the silences are %v", hour, ends)
 			}

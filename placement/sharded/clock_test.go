@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -241,4 +242,23 @@ func TestKeyWithoutANoteOutlastsAMoveToAnEmptyMember(t *testing.T) {
 		t.Error(err)
 	}
 	c.expectValue(c.Node("n1"), "a", "1h")
+}
+
+func TestMemberOfThePreviousReleaseReadsTheClock(t *testing.T) {
+	c := deployThreeClocks(t, inMemory)
+	asked := c.hosts[1]
+	asked.ShiftClock(time.Hour)
+	c.run(5 * time.Second)
+	c.in(c.client, func() {
+		method := clockMethod + instanceOf(c.maps[asked.ID()].s.identity.publicKey)
+		question, response := shardedv1.Clock{Wall: c.client.Now().UnixMicro()}, shardedv1.Clock{}
+		answers, err := c.client.Call(c.ctx, method, question.AppendTo(nil), asked.ID())
+		if err == nil {
+			err = response.Unmarshal(answers[0].Response)
+		}
+		ahead := func(micros int64) time.Duration { return time.UnixMicro(micros).Sub(c.client.Now()).Round(time.Second) }
+		if err != nil || ahead(response.Wall) != time.Hour || ahead(response.Agreed) != 0 {
+			t.Errorf("the clock is %v ahead, and the cluster time %v: %v", ahead(response.Wall), ahead(response.Agreed), err)
+		}
+	})
 }

@@ -84,7 +84,6 @@ package sharded
 //
 //	keyindex            the versions of the keys of one replica
 //	disk                group commit, detection of stalls, and the listing of a DurableStore
-//	clustertime         the median of the members' clocks
 //	semaphore           the semaphore behind all budgets, and behind the access to a shard
 //	transfer            messages that exceed the size of a call
 //	mapfile             the format of an export

@@ -88,6 +88,11 @@ func (s *Set) Handle(method Signature, handle Handler) error {
 	return nil
 }
 
+// HandleBuiltIn adds a private method that each node has. It does not give the node the method of DescribeName.
+func (s *Set) HandleBuiltIn(name string, handle Handler) {
+	s.add(handler{Signature{Name: name}, handle})
+}
+
 func (s *Set) add(h handler) {
 	if s.handlers == nil {
 		s.handlers, s.running = make(map[uint32]handler), make(map[*Job]struct{})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/clustertime"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -17,6 +18,9 @@ type Host interface {
 	Registry() *Registry
 	// Interceptors returns the pipeline for calls that a library routes by itself.
 	Interceptors() *methods.Pipeline
+	// Clock returns the clock that tells the cluster time, or nil for a mock. From the first call on, the node compares its clock
+	// with those of other members, and AnyNode.Now follows the result.
+	Clock() *clustertime.Clock
 
 	// BeforeDrain is that of hearsay.Runtime.
 	BeforeDrain(step func(context.Context) error) (remove func())
@@ -59,8 +63,6 @@ type storageHost interface {
 	SetKeepsState(on bool)
 	// NoteReturnNeeded tells a node that delays its return after a partition that replicas need it.
 	NoteReturnNeeded()
-	// WallClocks asks the other members for their clocks. They were read within took before its return.
-	WallClocks(ctx context.Context) (clocks map[string]time.Time, took time.Duration)
 }
 
 // topicHost has the marks by which subscribers tell whether a member that is gone may have lost messages.
@@ -91,6 +93,7 @@ var NoHost Host = noHost{}
 type noHost struct{ Host }
 
 func (noHost) Registry() *Registry                                     { return new(Registry) }
+func (noHost) Clock() *clustertime.Clock                               { return nil }
 func (noHost) BeforeDrain(func(context.Context) error) (remove func()) { return func() {} }
 func (noHost) OnLeave(func(context.Context) error) (remove func())     { return func() {} }
 func (noHost) AddPart(func() Need) (remove func())                     { return func() {} }

@@ -54,29 +54,6 @@ func (m *Machine) runCheckup(ctx context.Context) (examination, error) {
 	return started, err
 }
 
-// WallClocks returns the clocks of the other members that answer a checkup, by ID and rounded down to a second. They were read
-// within took before its return. There are none if ctx or the node ends first.
-func (m *Machine) WallClocks(ctx context.Context) (clocks map[string]time.Time, took time.Duration) {
-	started, err := m.runCheckup(ctx)
-	if err == nil {
-		err = m.driver.Do(context.Background(), func(now membership.Instant) error {
-			took = now.Sub(started.startedAt)
-			return nil
-		})
-	}
-	if err != nil {
-		return nil, 0
-	}
-	clocks = map[string]time.Time{}
-	for _, answer := range started.checkup.Answers {
-		clock, ok := diagnosis.ClockOf(answer.Report)
-		if ok {
-			clocks[answer.ID] = clock
-		}
-	}
-	return clocks, took
-}
-
 // Diagnose is that of hearsay.Node.
 func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
 	started, err := m.runCheckup(ctx)

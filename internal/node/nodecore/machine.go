@@ -93,6 +93,7 @@ type Machine struct {
 	newcomers   newcomers
 	successors  successorSets
 	storedData  storedData
+	clock       clusterClock
 	// isLone is the result of IsLone. Only the loop changes it.
 	isLone atomic.Bool
 	// hasStoredGroup is true if AdvertiseStoredGroup has found a group.
