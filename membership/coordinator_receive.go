@@ -81,6 +81,7 @@ func (c *Coordinator) receive(in *Inbound) {
 	}
 	if members := c.table.LiveCount(); c.cfg.Observer && c.observer.handleHeader(&from) {
 		c.detector.noteContact()
+		c.deadRelay.isInformed = false
 		c.lifecycle.discoverSeed(&from) // the table may have no address now
 		if members >= downloadSize {
 			c.download.begin(c.replyTo(&from))
@@ -212,6 +213,7 @@ func (c *Coordinator) handleAnswers(from *sender) {
 		c.calls.jumbo.handleAck(env)
 		c.courier.handleAck(from)
 		c.download.handleAnswer(from)
+		c.deadRelay.handleAnswer(from)
 		c.agreement.indirect.noteDirectAck(env.Sender)
 		c.checklist.handleAck(from, from)
 		if c.examiner.checkup != nil {
@@ -267,7 +269,9 @@ func (c *Coordinator) handleRequests(from *sender) {
 	case isFromDeadProcess && env.Ack == 0:
 		c.sync.sendVerdict(from)
 	}
-	if env.SyncRequest != nil && c.sync.answerSyncRequest(from) && len(env.SyncRequest.States) > 0 {
+	if env.SyncRequest != nil && env.SyncRequest.WantsDead {
+		c.deadRelay.answer(from)
+	} else if env.SyncRequest != nil && c.sync.answerSyncRequest(from) && len(env.SyncRequest.States) > 0 {
 		c.state.answerState(from)
 	}
 }
@@ -305,6 +309,8 @@ func (c *Coordinator) handleChallenge(from *sender) {
 		c.sync.startComparison(c.replyTo(from))
 	case questionState:
 		c.state.requestRest(from)
+	case questionDead:
+		c.deadRelay.ask(c.replyTo(from))
 	case questionListing:
 		c.download.repeat()
 	case questionRequest:

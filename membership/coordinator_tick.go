@@ -156,6 +156,7 @@ func (c *Coordinator) beginPeriod() {
 	}
 	if c.stage == stageObserving {
 		c.lifecycle.poll()
+		c.deadRelay.poll()
 	}
 }
 

@@ -145,6 +145,7 @@ const (
 	questionRequest                         // send particular records
 	questionState                           // send member state
 	questionListing                         // send pages of the whole member table
+	questionDead                            // send the dead members to an observer
 )
 
 // question is a request for data that this node has sent. It serves to recognise the responses, whose source is proven, and whose

@@ -26,6 +26,8 @@ type lifecycle struct {
 	agreement *agreement
 	// own publishes this node's member record.
 	own *ownRecord
+	// deadRelay gets the dead members for an observer.
+	deadRelay *deadRelay
 
 	// seeds has the configured and the discovered seeds.
 	seeds seedList
@@ -60,14 +62,17 @@ func (l *lifecycle) step() Instant {
 	if l.now >= j.fallbackAt { // no better seed has answered in time
 		l.takeJoinStep(l.phase().next(onWaitOver), j.fallback)
 	}
-	if l.stage == stageJoining && !l.agreement.isAsking() { // the node has the whole member table
-		l.finishJoining()
+	if l.stage == stageJoining && !l.agreement.isAsking() { // the node has all live members
+		next = l.deadRelay.fetch(l.agreement.last.to)
+		if next == Never {
+			l.finishJoining()
+		}
 	}
 	switch l.stage {
 	case stageContacting:
 		next = l.stepContacting()
 	case stageJoining:
-		next = l.stepJoining()
+		next = min(next, l.stepJoining())
 	case stageUp, stageObserving:
 		l.preferSeed()
 		next, _ = l.agreement.step()

@@ -2,10 +2,12 @@ package membership
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // converged returns the Converged events of a node.
@@ -298,6 +300,54 @@ func TestObserverSeesCrashOfOneOfTwoMembers(t *testing.T) {
 	if c.nodes[0].partition.IsIsolated() {
 		t.Error("the survivor is isolated, although an observer reaches it")
 	}
+}
+
+// withDeadMember returns a cluster whose last member is dead.
+func withDeadMember(t *testing.T, members int) (c *cluster, id string) {
+	c = formed(t, 118, members, nil)
+	dead := c.nodes[members-1]
+	c.crash(dead)
+	c.within(2*detectTime, "all members see the crash", func() bool {
+		return !slices.ContainsFunc(c.nodes[:members-1], func(n *testNode) bool { return n.statusOf(dead.cfg.ID) != StatusDead })
+	})
+	return c, dead.cfg.ID
+}
+
+func TestObserverKnowsTheDeadWhenItHasJoined(t *testing.T) {
+	for _, members := range testenv.Size([]int{3}, []int{3, 12, downloadSize + 2}) {
+		c, id := withDeadMember(t, members)
+		for lost := range maxDeadQuestions / 2 { // a challenge can take one more
+			c.alter = func(_ netip.AddrPort, env *hearsayv1.Envelope) {
+				if env.SyncRequest != nil && env.SyncRequest.WantsDead && lost > 0 {
+					env.SyncRequest, lost = nil, lost-1
+				}
+			}
+			o := c.observer(len(c.nodes), addressOf(0))
+			c.within(detectTime, "the observer joins", o.Joined)
+			if status := o.statusOf(id); status != StatusDead {
+				t.Errorf("of %d members, the dead one is %v", members, status)
+			}
+		}
+	}
+}
+
+func TestObserverLearnsThatADeadMemberIsForgotten(t *testing.T) {
+	c, id := withDeadMember(t, 3)
+	o := c.observer(100, addressOf(0))
+	c.within(exchangeTime, "the observer sees the death", func() bool { return o.statusOf(id) == StatusDead })
+	c.nodes[0].Forget(c.now, id)
+	c.within(deadRefreshPeriods*DefaultProbeInterval+pollTime, "the observer sees the removal", func() bool { return o.statusOf(id) == StatusRemoved })
+}
+
+func TestObserverJoinsMembersThatIgnoreItsQuestionForTheDead(t *testing.T) {
+	c, _ := withDeadMember(t, 3)
+	c.alter = func(_ netip.AddrPort, env *hearsayv1.Envelope) {
+		if env.SyncRequest != nil {
+			env.SyncRequest.WantsDead = false
+		}
+	}
+	o := c.observer(100, addressOf(0))
+	c.within(o.Coordinator.cfg.GossipInterval, "the observer joins without a second attempt", o.Joined)
 }
 
 func TestObserverSeesCrashSoonAfterMembers(t *testing.T) {

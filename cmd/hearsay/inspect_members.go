@@ -54,8 +54,7 @@ Exit codes:
   4  A member is dead, does not respond, or has a different view.
   5  The node at -admin is not in a cluster, or (with a filter) its view is still pending.
 
-An observer may not know about members that died before it joined. To require a minimum cluster
-size, use "hearsay wait -members N".`,
+To require a minimum cluster size, use "hearsay wait -members N".`,
 		Example: `  hearsay members
   hearsay members -no-check
   hearsay members -no-check -wide -role web -available

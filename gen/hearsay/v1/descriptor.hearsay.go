@@ -112,7 +112,7 @@ const fileDescriptorSet = "" +
 	"\x12\x16\n\x06latest\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\b" +
 	"StateEnd\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12" +
 	"\x11\n\rSTATE_END_ALL\x10\x02B<Z:github.com/hearsay-gossip/" +
-	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\x97$\n\x19hea" +
+	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xb6$\n\x19hea" +
 	"rsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/a" +
 	"nnotations.proto\x1a\x1bhearsay/v1/membership.proto\x1a\x16h" +
 	"earsay/v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01" +
@@ -154,104 +154,105 @@ const fileDescriptorSet = "" +
 	"-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFingerprints\x12\x12\n\x04sa" +
 	"lt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acove" +
 	"red\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80" +
-	"\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a" +
+	"\x80\x01R\ffingerprints\"\xc6\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a" +
 	"\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffingerprint" +
 	"s\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04 \x03(\v2" +
-	"\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"v\n\aLi" +
-	"sting\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-" +
-	"\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\x12\x1c\n\tdoubling" +
-	"s\x18\x03 \x01(\rR\tdoublings\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05f" +
-	"irst\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abucket" +
-	"s\x18\x01 \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\abuckets" +
-	"\x12<\n\amembers\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb" +
-	"-\x03\b\x80\x02R\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xfc\x01\n\x0eChe" +
-	"cklistReply\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets" +
-	"\x12\x18\n\areached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsa" +
-	"y.v1.MemberVersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achange" +
-	"s\x12#\n\rshown_changes\x18\x05 \x01(\x04R\fshownChanges\x12?\n\x1cshown_" +
-	"apart_from_quarantines\x18\x06 \x01(\x04R\x19shownApartFromQuar" +
-	"antines\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ng" +
-	"eneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\r" +
-	"R\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.Verd" +
-	"ictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12contig" +
-	"uous_version\x18\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03" +
-	" \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10kno" +
-	"wn_generation\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vobserved" +
-	"_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fob" +
-	"servedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmembe" +
-	"r_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdep" +
-	"utyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n\nAppMe" +
-	"ssage\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\f" +
-	"R\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 " +
-	"\x01(\aR\breceiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMi" +
-	"llis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\a" +
-	"outcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piec" +
-	"e\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\r" +
-	"R\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03" +
-	"run\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12" +
-	"\x14\n\x05slots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04ech" +
-	"o\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06credit\x18\x12 \x01(\rR\x06credit*\xc4\x03\n\fEnvelo" +
-	"peFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_" +
-	"NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16E" +
-	"NVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORIT" +
-	"Y\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CAL" +
-	"LS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELO" +
-	"PE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bE" +
-	"NVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_O" +
-	"NE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_" +
-	"FLAG_SMALL_DATAGRAMS\x10\x80 \x12#\n\x1eENVELOPE_FLAG_ONLY_QU" +
-	"ARANTINES\x10\x80@*X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSP" +
-	"ECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_" +
-	"NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFI" +
-	"ED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNN" +
-	"ING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_U" +
-	"NIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CA" +
-	"LL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:" +
-	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
-	";hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\n" +
-	"hearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hear" +
-	"say.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDesc" +
-	"ription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(" +
-	"\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseT" +
-	"ype\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fre" +
-	"sponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.co" +
-	"m/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv" +
-	"1b\x06proto3\n\x84\b\n\x1ahearsay/v1/placement.proto\x12\nhearsa" +
-	"y.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacement" +
-	"State\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placement" +
-	"State.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPla" +
-	"cementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d." +
-	"hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"" +
-	"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06sha" +
-	"rds\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06fil" +
-	"ter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05rea" +
-	"dy\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence" +
-	"\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n \x01" +
-	"(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\asession" +
-	"\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12\x1c\n" +
-	"\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r \x01" +
-	"(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmissesQ" +
-	"uorum*\x81\x01\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSP" +
-	"ECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT" +
-	"_STAGE_QUORUM\x10\x02\x12\x18\n\x14PLACEMENT_STAGE_NONE\x10\x03*o\n\x10Pla" +
-	"cementSession\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED\x10\x00" +
-	"\x12\x1c\n\x18PLACEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESS" +
-	"ION_NONE\x10\x02B<Z:github.com/hearsay-gossip/hearsay/" +
-	"gen/hearsay/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/" +
-	"report.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations" +
-	".proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsetti" +
-	"ngs\x18\x02 \x03(\v2 .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-" +
-	"\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.Rep" +
-	"ortFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hea" +
-	"rsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR" +
-	"\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hearsay.v1.ReportK" +
-	"eyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18" +
-	"\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFi" +
-	"nding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"" +
-	"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfinge" +
-	"rprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\ne" +
-	"xpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\ta" +
-	"uthorityB<Z:github.com/hearsay-gossip/hearsay/ge" +
-	"n/hearsay/v1;hearsayv1b\x06proto3"
+	"\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\x12\x1d\n\nwa" +
+	"nts_dead\x18\x05 \x01(\bR\twantsDead\"v\n\aListing\x124\n\x06ranges\x18\x01" +
+	" \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais" +
+	"_last\x18\x02 \x01(\bR\x06isLast\x12\x1c\n\tdoublings\x18\x03 \x01(\rR\tdoubling" +
+	"s\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(" +
+	"\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hearsay" +
+	".v1.BucketFingerprintsR\abuckets\x12<\n\amembers\x18\x02 \x03(\v" +
+	"2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xfc\x01\n\x0eChecklistReply\x12#\n\req" +
+	"ual_buckets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached\x18\x02 \x01(\x06" +
+	"R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.MemberVersio" +
+	"nR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_change" +
+	"s\x18\x05 \x01(\x04R\fshownChanges\x12?\n\x1cshown_apart_from_quaran" +
+	"tines\x18\x06 \x01(\x04R\x19shownApartFromQuarantines\"\xdb\x01\n\rMembe" +
+	"rVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\n" +
+	"generation\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\a" +
+	"verdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\av" +
+	"ersion\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(" +
+	"\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05" +
+	"nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n" +
+	"\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01" +
+	"(\x06R\x0fknownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobserv" +
+	"edIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmem" +
+	"ber_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmem" +
+	"berPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_p" +
+	"ort\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n\nAppMessage\x12\x18\n\achannel\x18" +
+	"\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06numb" +
+	"er\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0e" +
+	"timeout_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06" +
+	" \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a" +
+	" \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t" +
+	" \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_ov" +
+	"er\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01" +
+	"(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05s" +
+	"lots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06" +
+	"credit\x18\x12 \x01(\rR\x06credit*\xc4\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOP" +
+	"E_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aEN" +
+	"VELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWC" +
+	"OMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_F" +
+	"LAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_" +
+	"FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a" +
+	"\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACK" +
+	"S_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVE" +
+	"LOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_DATAGR" +
+	"AMS\x10\x80 \x12#\n\x1eENVELOPE_FLAG_ONLY_QUARANTINES\x10\x80@*X\n\vP" +
+	"robeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROB" +
+	"E_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOu" +
+	"tcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTC" +
+	"OME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUT" +
+	"COME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n" +
+	"\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIV" +
+	"ED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github.com/hearsa" +
+	"y-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto" +
+	"3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsay.v1\"E\n\nMet" +
+	"hodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDesc" +
+	"riptionR\amethods\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01" +
+	" \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vrequestType\x12#\n" +
+	"\rresponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_sc" +
+	"hema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse_schema\x18\x05 \x01" +
+	"(\fR\x0eresponseSchemaB<Z:github.com/hearsay-gossip/" +
+	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\x84\b\n\x1ahea" +
+	"rsay/v1/placement.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/" +
+	"annotations.proto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacemen" +
+	"ts\x18\x01 \x03(\v2*.hearsay.v1.PlacementState.PlacementsE" +
+	"ntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03k" +
+	"ey\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.Placem" +
+	"entSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSett" +
+	"ings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards" +
+	"\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter" +
+	"\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16" +
+	"\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05" +
+	"annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.hearsay.v1.P" +
+	"lacementStageR\x05stage\x126\n\asession\x18\v \x01(\x0e2\x1c.hearsay." +
+	"v1.PlacementSessionR\asession\x12\x1c\n\texclusive\x18\f \x01(\bR" +
+	"\texclusive\x12#\n\rmisses_gossip\x18\r \x01(\bR\fmissesGossip\x12" +
+	"#\n\rmisses_quorum\x18\x0e \x01(\bR\fmissesQuorum*\x81\x01\n\x0ePlaceme" +
+	"ntStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLAC" +
+	"EMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02\x12\x18" +
+	"\n\x14PLACEMENT_STAGE_NONE\x10\x03*o\n\x10PlacementSession\x12!\n\x1d" +
+	"PLACEMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SES" +
+	"SION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:git" +
+	"hub.com/hearsay-gossip/hearsay/gen/hearsay/v1;he" +
+	"arsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhea" +
+	"rsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report" +
+	"\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hears" +
+	"ay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\b" +
+	"findings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b" +
+	" R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKey" +
+	"B\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthori" +
+	"ties\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vautho" +
+	"rities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05val" +
+	"ue\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01" +
+	"(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\ap" +
+	"roblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\a" +
+	"network\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfin" +
+	"gerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\t" +
+	"expiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:githu" +
+	"b.com/hearsay-gossip/hearsay/gen/hearsay/v1;hear" +
+	"sayv1b\x06proto3"

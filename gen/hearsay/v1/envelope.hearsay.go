@@ -817,7 +817,7 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(104) {
+		if !budget.Enter(112) {
 			return wire.ErrLimit
 		}
 		if m.spareSyncRequest == nil {
@@ -1333,7 +1333,7 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(104) {
+				if !budget.Enter(112) {
 					return wire.ErrLimit
 				}
 				if m.spareSyncRequest == nil {

@@ -19,6 +19,8 @@ type SyncRequest struct {
 	Salt         uint64
 	Fingerprints []uint32
 	States       []StateRequest
+	// An observer also asks for the records of all dead members.
+	WantsDead bool
 
 	unknown wire.Unknown
 }
@@ -55,6 +57,14 @@ func (m *SyncRequest) GetStates() []StateRequest {
 	return nil
 }
 
+// GetWantsDead returns WantsDead, or the zero value if it is absent or m is nil.
+func (m *SyncRequest) GetWantsDead() bool {
+	if m != nil {
+		return m.WantsDead
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *SyncRequest) String() string {
 	return wire.Text(m)
@@ -82,6 +92,9 @@ func (m *SyncRequest) Size() int {
 	}
 	for i := range m.States {
 		n += 1 + wire.SizeBytes(m.States[i].Size())
+	}
+	if m.WantsDead {
+		n += 2
 	}
 	return n
 }
@@ -116,6 +129,9 @@ func (m *SyncRequest) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.States[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if m.WantsDead {
+		b = append(b, 0x28, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -246,6 +262,19 @@ func (m *SyncRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// wants_dead
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.WantsDead = v != 0
+	} else {
+		m.WantsDead = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -365,6 +394,13 @@ func (m *SyncRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x28:
+			// wants_dead
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.WantsDead = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -402,6 +438,9 @@ func (m *SyncRequest) Equal(o *SyncRequest) bool {
 			return false
 		}
 	}
+	if m.WantsDead != o.WantsDead {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -429,6 +468,7 @@ func (m *SyncRequest) CopyFrom(o *SyncRequest) {
 	for i := range o.States {
 		c.States[i].CopyFrom(&o.States[i])
 	}
+	c.WantsDead = o.WantsDead
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
