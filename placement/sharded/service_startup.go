@@ -28,7 +28,7 @@ type startup struct {
 }
 
 // need tells the node's readiness check what the member still lacks. The zero Need means nothing. The member does not wait
-// for replicas that nobody can send.
+// for shards that cannot serve.
 func (s *Service) need() nodeapi.Need {
 	if refusal := s.haltingFinding(); refusal != nil {
 		// The member stores no shards. If it were ready, a deployment would replace the members that have the data.
@@ -49,7 +49,7 @@ func (s *Service) need() nodeapi.Need {
 		// Likewise. A member that has started with replicas is not held up, because the others may need those.
 		return nodeapi.Need{Text: fmt.Sprintf("%s: the member is new, and cannot store its replicas: %v", s.reportName(), err), IsEssential: true}
 	}
-	return cmp.Or(s.needToGet(), s.needToGive())
+	return cmp.Or(s.needToGet(), s.needToServe(), s.needToGive())
 }
 
 // haltingFinding returns a reason why the member stores no shards, if that also keeps it from becoming ready. Otherwise it returns nil.
@@ -149,6 +149,47 @@ func (s *Service) reviewStartup() {
 	if s.placement.HasEntered() && !s.isReentering() && len(s.lackingShards()) == 0 {
 		s.startup.isOver.Store(true)
 	}
+}
+
+// needToServe names the member's shards that do not serve yet, as those of a new map. It does not wait for shards that cannot
+// serve, so the first member of a release that adds a map on disk becomes ready.
+func (s *Service) needToServe() nodeapi.Need {
+	top := s.topology.Load()
+	canServe := s.group.IsWorking() && !top.isBarred && s.countStoring(top) >= s.minReplicas()
+	if !canServe {
+		return nodeapi.Need{}
+	}
+	var lacking []int
+	if s.isStarting() {
+		lacking = s.lackingShards()
+	}
+	isAwaited := func(sh *shard) bool {
+		_, isLacking := slices.BinarySearch(lacking, sh.number)
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		if t := sh.tenure; t != nil { // replicas are ready before the quorum has recorded them, so only the leaseholder can tell
+			return !t.isServing() && t.phase != phaseWaiting
+		}
+		return isLacking
+	}
+	if !slices.ContainsFunc(s.all, isAwaited) {
+		return nodeapi.Need{}
+	}
+	// The need shows no progress, so that shards which keep moving cannot prolong the wait.
+	return nodeapi.Need{Text: s.reportName() + ": some shards of the member do not serve yet"}
+}
+
+// countStoring returns the number of members that can have replicas, including this one. It includes those that the table lacks so
+// far, because they await their first lease or are opening their Store.
+func (s *Service) countStoring(top *topology) int {
+	count := 1 + len(top.loading)
+	for _, m := range top.others {
+		state, _ := top.view.Get(m.ID)
+		if m.mayShareData() && !m.advert.CannotStore && s.placement.MayOwn(state) {
+			count++
+		}
+	}
+	return count
 }
 
 // lackingShards returns the shards that the member owns, and for which the table does not show it as ready.
