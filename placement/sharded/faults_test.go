@@ -84,7 +84,7 @@ func (f *faults) crash(n *sim.Node, d time.Duration) {
 
 // acceptLosses lets the shards that wait go on without their data, once all members are back.
 func (f *faults) acceptLosses() {
-	f.awaitLong(func() bool { return !f.isRestarting() && f.isUnited() })
+	f.awaitLong(func() bool { return f.isUnited() }) // a drain can still wait for the decision
 	f.run(defaultTimeout) // the leaseholders find the replicas that have returned
 	f.awaitLong(func() bool {
 		for _, n := range f.Nodes() {
@@ -92,7 +92,7 @@ func (f *faults) acceptLosses() {
 				_, _ = f.services[n.ID()].acceptLoss(context.Background()) // it fails while the member sees too few others
 			}
 		}
-		return f.isSettled()
+		return !f.isRestarting() && f.isSettled()
 	})
 	for _, shard := range f.begun {
 		if !f.lost[shard] {
