@@ -102,11 +102,18 @@ const handlerGrace = time.Second
 
 // HandleCalls makes the node accept the calls of a method, which is not 0.
 func (c *Coordinator) HandleCalls(method uint32) {
-	if c.calls.methods == nil {
-		c.calls.methods = make(map[uint32]bool)
-	}
-	c.calls.methods[method] = true
+	inside{c: c}.HandleBuiltIn(method)
 	c.calls.openReceiver()
+}
+
+// HandleBuiltIn is HandleCalls for a method that every node has. A node that nobody has called then still needs no memory for calls,
+// and does not stay for them after its leave.
+func (in inside) HandleBuiltIn(method uint32) {
+	r := &in.c.calls
+	if r.methods == nil {
+		r.methods = make(map[uint32]bool)
+	}
+	r.methods[method] = true
 }
 
 // StartCall calls a method of distinct members. It keeps the request. The deadline may be Never; otherwise call

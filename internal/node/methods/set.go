@@ -11,6 +11,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -90,15 +91,20 @@ func (s *Set) Handle(method Signature, handle Handler) error {
 
 // HandleBuiltIn adds a private method that each node has. It does not give the node the method of DescribeName.
 func (s *Set) HandleBuiltIn(name string, handle Handler) {
-	s.add(handler{Signature{Name: name}, handle})
+	s.store(handler{Signature{Name: name}, handle})
+	private.Of(s.coordinator).HandleBuiltIn(state.TypeID(name))
 }
 
 func (s *Set) add(h handler) {
+	s.store(h)
+	s.coordinator.HandleCalls(state.TypeID(h.Name))
+}
+
+func (s *Set) store(h handler) {
 	if s.handlers == nil {
 		s.handlers, s.running = make(map[uint32]handler), make(map[*Job]struct{})
 	}
 	s.handlers[state.TypeID(h.Name)] = h
-	s.coordinator.HandleCalls(state.TypeID(h.Name))
 }
 
 func describe(all []handler) Handler {
