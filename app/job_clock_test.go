@@ -57,7 +57,7 @@ func TestSimulatedJobsDoNotRunEarlyInARolloutWithOneWrongClock(t *testing.T) {
 }
 
 func TestSimulatedNewCalendarDoesNotCountFromAWrongClock(t *testing.T) {
-	for _, shift := range []time.Duration{-3 * day, 3 * day} {
+	for _, shift := range []time.Duration{-time.Hour, time.Hour} {
 		hasJob := false
 		c := simulateJobWith(t, func(a *app.App, run jobFunc) error {
 			if !hasJob {

@@ -85,7 +85,7 @@ func (f *faults) crash(n *sim.Node, d time.Duration) {
 // acceptLosses lets the shards that wait go on without their data, once all members are back.
 func (f *faults) acceptLosses() {
 	f.awaitLong(func() bool { return f.isUnited() }) // a drain can still wait for the decision
-	f.run(defaultTimeout) // the leaseholders find the replicas that have returned
+	f.run(defaultTimeout)                            // the leaseholders find the replicas that have returned
 	f.awaitLong(func() bool {
 		for _, n := range f.Nodes() {
 			if n != f.client {
