@@ -61,6 +61,18 @@ func TestHealthIsSeenByAllMembers(t *testing.T) {
 	})
 }
 
+func TestOwnMetadataHasTheLatestHealth(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		client := clientOf(t, cluster(t, "a", "b")[0])
+		for _, health := range []hearsay.Health{hearsay.HealthUnhealthy, hearsay.HealthUnreported, hearsay.HealthDegraded} {
+			must(t, client.SetHealth(testenv.Context(t), health))
+			if own, err := client.MetadataOf(testenv.Context(t), "a"); err != nil || own.Health != health {
+				t.Errorf("after %v, the health is %v: %v", health, own.Health, err)
+			}
+		}
+	})
+}
+
 func TestMetadataChangeIsAtomic(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a", Roles: []string{"db"}, Labels: map[string]string{"shard": "7", "rack": "1"},

@@ -80,6 +80,9 @@ func (h *handler) metadata(r *http.Request) (any, error) {
 // JSON has no null.
 func (h *handler) metadataOf(m hearsay.Member) Metadata {
 	all := Metadata{ID: m.ID, Roles: []string{}, Labels: map[string]string{}, Health: m.Health}
+	if m.ID == h.node.ID() { // the view shows a change only a moment later
+		all.Health = hearsay.Health(h.node.Metadata().Own().Health)
+	}
 	published, ok := h.node.Metadata().Of(m.ID)
 	if !ok {
 		return all
