@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/internal/test/testproto"
 	"github.com/hearsay-gossip/hearsay/state"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // controlFields is the schema in docs/operate/typed-state.md.
@@ -35,7 +33,9 @@ type typedService struct {
 // startTypedService starts a member with some fields in app.v1.Control. Without any, its code describes no schema.
 func startTypedService(t *testing.T, h host, cfg gossip.Config, fields string) typedService {
 	t.Helper()
-	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
+	if cfg.Transport == nil {
+		cfg.Transport = plain(cfg.NodeID)
+	}
 	node, err := h.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

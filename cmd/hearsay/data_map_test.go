@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,7 +21,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/quorum"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -52,7 +50,9 @@ func startLinks[T any, P gossip.Message[T]](t *testing.T, h host, cfg gossip.Con
 		newLinkSchema, _ = testproto.Control(t, "string url = 1; int32 clicks = 2;")
 		renamedLinkSchema, _ = testproto.Control(t, "string target = 1; int32 clicks = 2;")
 	}
-	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
+	if cfg.Transport == nil {
+		cfg.Transport = plain(cfg.NodeID)
+	}
 	node, err := h.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/openapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 var (
@@ -90,9 +91,9 @@ func TestManualOfTheAPI(t *testing.T) {
 			default:
 				switch {
 				case strings.HasSuffix(step[1], "/v1/fields"):
-					startTypedService(t, h, gossip.Config{NodeID: "web1", Cluster: "hearsay", Seeds: []string{"127.0.0.1:7946"}}, controlFields).fill(t, 4, 3)
+					startTypedService(t, h, besideAgents("web1"), controlFields).fill(t, 4, 3)
 				case strings.HasSuffix(step[1], "/v1/maps/list"):
-					startLinks[oldLink](t, h, gossip.Config{NodeID: "web2", Cluster: "hearsay", Seeds: []string{"127.0.0.1:7946"}}, 0)
+					startLinks[oldLink](t, h, besideAgents("web2"), 0)
 				case strings.HasSuffix(step[1], "/v1/quorum/remove"):
 					startAndKill(t, h, "n3")
 				case strings.HasSuffix(step[1], "/v1/quorum/recover"):
@@ -260,4 +261,9 @@ func (m *manualRun) save(file string) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		m.t.Fatal(err)
 	}
+}
+
+// besideAgents returns the configuration of a service that joins the agents of the manual, which have the key of their user.
+func besideAgents(id string) gossip.Config {
+	return gossip.Config{NodeID: id, Cluster: "hearsay", Seeds: []string{"127.0.0.1:7946"}, Transport: udp.Config{Listen: loopback}}
 }
