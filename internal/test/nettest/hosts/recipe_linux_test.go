@@ -87,7 +87,8 @@ func (r recipe) withTwoSeeds() recipe {
 
 // asUser returns the arguments that run a line in the shell of the user.
 func asUser(line string) []string {
-	return []string{"setpriv", "--reuid=1000", "--regid=1000", "--clear-groups", "sh", "-ec", "cd /" + home + "; exec " + line}
+	login := "unset XDG_STATE_HOME; export HOME=/" + home + "; cd; exec "
+	return []string{"setpriv", "--reuid=1000", "--regid=1000", "--clear-groups", "sh", "-ec", login + line}
 }
 
 // runAsUser runs a line that must succeed, and returns its output.
