@@ -20,6 +20,9 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema examples/chat/schema -out examples/chat/gen
 //go:generate go run ./cmd/hearsay-gen -schema examples/webhooks/schema -out examples/webhooks/gen
 
+// The message with which members compare their clocks.
+//go:generate go run ./cmd/hearsay-gen -schema internal/node/clustertime/schema -out internal/node/clustertime/gen -tests=false
+
 // The messages between the members of a sharded service.
 //go:generate go run ./cmd/hearsay-gen -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
 

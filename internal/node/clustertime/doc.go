@@ -7,5 +7,3 @@
 // Each process has one Clock. It always responds to the polls of others, but polls only once a library has asked for it with
 // nodeapi.Host.Clock. clock.go reads the time and decides when to poll, and poll.go compares the clocks.
 package clustertime
-
-//go:generate go run ../../../cmd/hearsay-gen -schema schema -out gen -tests=false
