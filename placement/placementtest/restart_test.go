@@ -25,6 +25,7 @@ func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
 			Nodes: nodes, SeedNodes: nodes, Seed: seed, Config: func(int) hearsay.Config { return hearsay.Config{StateFile: "state"} },
 		})
 		random := h.Rand()
+		hasBegunLeave := map[*sim.Node]bool{}
 		for range 4 {
 			nodes := h.shuffled()
 			if random.IntN(2) == 0 {
@@ -36,6 +37,7 @@ func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
 				if random.Float64() < crashes {
 					n.Crash()
 				} else {
+					hasBegunLeave[n] = true
 					n.Leave()
 				}
 				h.run(time.Duration(random.Int64N(int64(longestGap))))
@@ -43,7 +45,8 @@ func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
 			h.run(time.Duration(random.Int64N(int64(10 * time.Second))))
 			h.Split(h.shuffled()[:1+random.IntN(len(h.Nodes())-1)])
 			for _, n := range h.shuffled() {
-				if random.IntN(4) > 0 {
+				if random.IntN(4) > 0 && !n.Running() {
+					delete(hasBegunLeave, n)
 					n.Start()
 				}
 			}
@@ -54,6 +57,8 @@ func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
 			}
 		}
 		h.Heal()
+		isLeaving := func(n *sim.Node) bool { return hasBegunLeave[n] && n.Running() }
+		h.await(time.Minute, func() bool { return !slices.ContainsFunc(h.Nodes(), isLeaving) }) // Start would do nothing
 		for _, n := range h.Nodes() {
 			n.Start()
 		}
