@@ -154,7 +154,7 @@ func TestKVFailuresAreNoMissingKey(t *testing.T) {
 		withoutRoute := "tcp://" + testnode.Serve(t, admin.Serve, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, `{"code":"not_found","error":"unknown endpoint"}`, http.StatusNotFound)
 		}))
-		frozen := "tcp://" + testnode.Serve(t, admin.Serve, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(2 * time.Second) }))
+		frozen := "tcp://" + testnode.Serve(t, admin.Serve, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
 		for _, test := range []struct {
 			address, text string
 			code          int
