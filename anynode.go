@@ -104,6 +104,7 @@ func (n *Node) Views(ctx context.Context) iter.Seq[*View] { return n.core.Views(
 
 // Now returns the cluster time. That is time.Now, unless the clock of this host differs from the median of the members' clocks by
 // more than a second. Use it for times that other members read, such as an expiry, and WithTimeout for deadlines.
+// While two clocks disagree and neither has a majority, it is the later one.
 //
 // A node compares clocks only once it has cluster state, a sharded service or a job. The first result can make the time jump.
 // clusterstate.Store.WaitLoaded waits for it.

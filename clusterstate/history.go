@@ -94,7 +94,7 @@ func (s *Store) mergeRestriction() []uint64 {
 
 // expireMergeRestriction removes the restriction once restrictionTime is over. It is called only while no member is dead or foreign.
 func (s *Store) expireMergeRestriction() {
-	if f := s.fork(); f != nil && len(f.Guard) > 0 && s.node.Now().Sub(time.UnixMilli(f.Founded)) > restrictionTime {
+	if f := s.fork(); f != nil && len(f.Guard) > 0 && s.clusterTime().Earliest.Sub(time.UnixMilli(f.Founded)) > restrictionTime {
 		f.Guard = nil
 		s.writeFork(f)
 	}

@@ -70,14 +70,29 @@ func TestLastWriteWinsDespiteOneWrongClock(t *testing.T) {
 }
 
 func TestTiedClocksEndNoBanEarly(t *testing.T) {
-	c := simulateControls(t, testenv.Seed(1), 2, clusterstate.Config{File: "state.db"})
-	right, wrong := c.Node("n0"), c.Node("n1")
-	wrong.ShiftClock(2 * time.Hour)
-	right.Restart()
-	wrong.Restart()
-	c.settle()
-	c.check(c.of(right).Bans.Set("a", banUntil(right.Now().Add(time.Hour))), c.Run(5*time.Minute))
-	if _, isBanned := c.of(wrong).Bans.Get("a"); !isBanned {
-		t.Error("the ban has ended")
+	for _, shift := range []time.Duration{-2 * time.Hour, 2 * time.Hour} {
+		t.Run(shift.String(), func(t *testing.T) {
+			c := simulateControls(t, testenv.Seed(1), 2, clusterstate.Config{File: "state.db"})
+			right, wrong := c.Node("n0"), c.Node("n1")
+			wrong.ShiftClock(shift)
+			right.Restart()
+			wrong.Restart()
+			c.settle()
+			for _, n := range c.Nodes() {
+				c.check(c.of(n).Bans.Set(n.ID(), banUntil(n.Now().Add(time.Hour))))
+			}
+			expectBans := func() {
+				t.Helper()
+				c.check(c.Run(3 * time.Minute))
+				for _, n := range c.Nodes() {
+					if bans := maps.Collect(c.of(n).Bans.All()); len(bans) != 2 {
+						t.Errorf("at %v, %v has the bans %v", c.Now(), n, bans)
+					}
+				}
+			}
+			expectBans()
+			wrong.ShiftClock(-shift) // that ends the tie
+			expectBans()
+		})
 	}
 }

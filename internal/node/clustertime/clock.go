@@ -163,15 +163,14 @@ func (c *Clock) Now() Time {
 	return Time{wall.Add(setting.least), wall.Add(setting.most), setting.isChecked, setting.isCompared()}
 }
 
-// Nearest returns the time between the bounds of Now that is nearest to the wall clock. If that is right, it is returned as it was
-// read, with its monotonic reading.
-func (c *Clock) Nearest() time.Time {
+// Latest returns Time.Latest, so that an expiry or a due time which a program computes from it cannot come early. If that is the
+// wall clock, it is returned as it was read, with its monotonic reading.
+func (c *Clock) Latest() time.Time {
 	now, setting := c.read()
-	offset := min(max(0, setting.least), setting.most)
-	if offset == 0 {
+	if setting.most == 0 {
 		return now.wall
 	}
-	return now.wall.Round(0).Add(offset)
+	return now.wall.Round(0).Add(setting.most)
 }
 
 // AwaitCheck waits for the poll that is to check the clock, if it is unchecked. It does not wait on a member that is known to be cut

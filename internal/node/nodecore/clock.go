@@ -42,7 +42,7 @@ func (m *Machine) Clock() *clustertime.Clock {
 }
 
 // Now is that of hearsay.Node.
-func (m *Machine) Now() time.Time { return m.clock.Nearest() }
+func (m *Machine) Now() time.Time { return m.clock.Latest() }
 
 func (m *Machine) askClock(ctx context.Context, id string, question []byte) ([]byte, error) {
 	answers, err := m.Call(ctx, clustertime.Method, question, func(*membership.View) []string { return []string{id} })
