@@ -33,8 +33,8 @@ const dialTimeout = time.Second
 // process has left behind. If another process serves the socket, or the file is
 // not a socket, Listen returns ErrInUse.
 //
-// Use a port on Windows. There the file mode does not restrict access, and
-// Listen cannot detect a socket that was left behind.
+// On Windows, a socket has the rights of its directory. So put it into one that
+// other users cannot open, such as a folder in %LocalAppData%.
 func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return ListenForGroup(ctx, address, -1)
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 )
 
 // Variable is the environment variable with the default of -admin.
@@ -17,6 +19,23 @@ func Default(create bool) (string, error) {
 			"-admin unix://DIRECTORY/admin.sock, or give a unit of systemd RuntimeDirectory=hearsay, or a container a volume at /tmp", err)
 	}
 	return address, nil
+}
+
+// addressIn returns the default address, given its folder.
+func addressIn(folder string) string {
+	return "unix://" + filepath.ToSlash(filepath.Join(folder, "admin.sock"))
+}
+
+// folderInAppData returns the folder of the default socket on Windows, given the user's %LocalAppData%. Files have no modes there, but
+// inherit the rights of that directory, which admit only the user and administrators. The result has slashes, as addresses do.
+func folderInAppData(appData string) string {
+	return strings.TrimRight(strings.ReplaceAll(appData, `\`, "/"), "/") + "/hearsay"
+}
+
+// IsInDefaultFolder reports whether an address is a socket beside the default one, in the folder that the agent makes.
+func IsInDefaultFolder(address string) bool {
+	usual, err := defaultAddress(systemFolder, false)
+	return err == nil && filepath.Dir(usual) == filepath.Dir(address)
 }
 
 // Find returns the address at which a command looks for the agent. flag is the value of -admin.

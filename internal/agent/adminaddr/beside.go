@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path"
+	"runtime"
 	"strings"
 )
 
@@ -14,32 +15,35 @@ import (
 // list them. A command never picks one by itself, because it might stop the wrong process.
 
 // SocketFor returns the name of a socket for the node that listens at an address.
-func SocketFor(gossip netip.AddrPort) string {
+func SocketFor(gossip netip.AddrPort) string { return socketOn(runtime.GOOS, gossip) }
+
+func socketOn(system string, gossip netip.AddrPort) string {
 	switch {
 	case gossip.Port() == 0:
 		return rand.Text()[:8] + ".sock"
 	case gossip.Addr().IsUnspecified():
 		return fmt.Sprintf("%d.sock", gossip.Port())
 	}
-	return fmt.Sprintf("%v-%d.sock", gossip.Addr().WithZone(""), gossip.Port())
+	name := fmt.Sprintf("%v-%d.sock", gossip.Addr().WithZone(""), gossip.Port())
+	if system == "windows" { // where no name can have a colon
+		return strings.ReplaceAll(name, ":", "_")
+	}
+	return name
 }
 
-// Beside returns the address of a socket in the folder of another. On a system without sockets, it is a free port.
+// Beside returns the address of a socket in the folder of another.
 func Beside(address, name string) string {
-	file, isSocket := strings.CutPrefix(address, "unix://")
-	if !isSocket {
-		return "tcp://127.0.0.1:0"
-	}
-	return "unix://" + path.Join(path.Dir(file), name)
+	folder, _ := path.Split(address)
+	return folder + name
 }
 
 // Others returns the addresses of the sockets beside the default one.
 func Others() (addresses []string) {
-	usual, _ := Default(false) // after an error, it is no socket
-	file, isSocket := strings.CutPrefix(usual, "unix://")
-	if !isSocket {
+	usual, err := Default(false)
+	if err != nil {
 		return nil
 	}
+	file := strings.TrimPrefix(usual, "unix://")
 	entries, _ := os.ReadDir(path.Dir(file))
 	for _, entry := range entries {
 		if entry.Type() == fs.ModeSocket && entry.Name() != path.Base(file) {

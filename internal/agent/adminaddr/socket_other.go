@@ -2,14 +2,29 @@
 
 package adminaddr
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
 
 // systemFolder has no effect on this system.
 const systemFolder = ""
 
-// defaultAddress returns the address at which an agent serves its admin API, and at
-// which the commands find it. File modes do not protect a socket on this system.
-func defaultAddress(string, bool) (string, error) { return "tcp://127.0.0.1:7946", nil }
+// defaultAddress returns the address at which an agent serves its admin API, and at which the commands of the same user find it. With
+// create, its folder exists afterwards.
+func defaultAddress(_ string, create bool) (string, error) {
+	appData, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	folder := folderInAppData(appData)
+	if create {
+		if err := os.MkdirAll(folder, 0o700); err != nil {
+			return "", err
+		}
+	}
+	return addressIn(folder), nil
+}
 
 // LookupGroup always fails.
 func LookupGroup(string, ...int) (int, error) {
@@ -18,14 +33,11 @@ func LookupGroup(string, ...int) (int, error) {
 
 func sharedAddress(_, own string) string { return own }
 
-// IsTemporary is false, because the default address is a port.
+// IsTemporary is false, because each user has a lasting folder.
 func IsTemporary(string) bool { return false }
 
-// OfOtherUsers returns nothing, because all users have the same default address.
+// OfOtherUsers returns nothing, because their folders are closed.
 func OfOtherUsers() []string { return nil }
-
-// IsInDefaultFolder is false, because this system has no such folder.
-func IsInDefaultFolder(string) bool { return false }
 
 // OpenDefaultFolder does nothing.
 func OpenDefaultFolder(string) error { return nil }

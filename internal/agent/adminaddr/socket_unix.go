@@ -46,7 +46,7 @@ func defaultAddress(system string, create bool) (string, error) {
 	if _, err := os.Lstat(folder); user != 0 && !errors.Is(err, fs.ErrNotExist) && !isOwner(folder, user) {
 		return "", fmt.Errorf("%s belongs to another user", folder)
 	}
-	return "unix://" + filepath.Join(folder, "admin.sock"), nil
+	return addressIn(folder), nil
 }
 
 // IsTemporary reports whether an address is in this user's folder among the temporary files.
@@ -104,12 +104,6 @@ func LookupGroup(name string, further ...int) (int, error) {
 		return 0, fmt.Errorf("this user is not in the group %q, and cannot give it a socket: add the user to the group", name)
 	}
 	return int(parsed), nil
-}
-
-// IsInDefaultFolder reports whether an address is a socket beside the default one, in the folder that the agent makes.
-func IsInDefaultFolder(address string) bool {
-	usual, err := defaultAddress(systemFolder, false)
-	return err == nil && filepath.Dir(usual) == filepath.Dir(address)
 }
 
 // OpenDefaultFolder lets all users pass the agent's own folder, if a socket is in it. They can neither list nor change

@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
 // tryPorts opens and closes the ports of the transports and the servers. If the agent seems to run already, those in use are
@@ -126,6 +127,5 @@ func (h Host) answers(ctx context.Context, address string) bool {
 }
 
 func isInUse(err error) bool {
-	const onWindows = syscall.Errno(10048) // WSAEADDRINUSE
-	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, onWindows) || errors.Is(err, admin.ErrInUse)
+	return oserror.Is(err, syscall.EADDRINUSE) || errors.Is(err, admin.ErrInUse)
 }
