@@ -8,6 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
@@ -26,7 +27,8 @@ type App struct {
 	Quorum *quorum.Group
 }
 
-var errNoQuorum = errors.New("the member has no quorum: set agent.quorum.expect to the usual number of members, as with -expect 3")
+var errNoQuorum = daemon.InvalidConfig(
+	errors.New("the member has no quorum: set agent.quorum.expect to the usual number of members, as with -expect 3"))
 
 // Map starts a map that the schema declares, with the updates that it can run. Call it in the start function, so that readiness
 // waits for the map's data.

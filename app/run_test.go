@@ -462,7 +462,10 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 			return startNotes(a)
 		}
 		want(t, launch(t, "", twice)(), `map "notes": it has been started already`)
-		want(t, launch(t, "-expect 0", startNotes)(), "has no quorum")
+		withoutQuorum := launch(t, "-expect 0", startNotes)()
+		want(t, withoutQuorum, "has no quorum")
+		want(t, daemon.ExitCode(withoutQuorum), "78")
+		want(t, launch(t, "-http 0.0.0.0:8081 -metrics 0.0.0.0:8081 -data-dir data -expect 1", startNotes)(), "-http '0.0.0.0:8082'")
 		want(t, launch(t, "-http 9746", startNotes)(), "-http 8081")
 		launch(t, "-http 8081", startNotes)
 		want(t, ask(t, "PUT", "127.0.0.1:8081/a?works"), "200 works")

@@ -11,11 +11,14 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
 const (
@@ -48,10 +51,23 @@ func listen(ctx context.Context, host daemon.Host, service string, nodeIP netip.
 		address = net.JoinHostPort(nodeIP.String(), port)
 	}
 	listener, err := host.ListenPublic(ctx, "tcp", address)
-	if err != nil {
-		return nil, fmt.Errorf("the HTTP server cannot listen: %w: give a free port, as with -http 8081", err)
+	switch {
+	case oserror.Is(err, syscall.EADDRINUSE), oserror.Is(err, syscall.EACCES):
+		return nil, fmt.Errorf("the HTTP server cannot listen: %w: give a free port, as with -http %s", err, withOtherPort(service))
+	case err != nil:
+		return nil, fmt.Errorf("the HTTP server cannot listen: %w: give -http a port, or an address of this host", err)
 	}
 	return listener, nil
+}
+
+// withOtherPort returns an example for -http. It keeps the host of a service, because a bare port may be reachable only on loopback.
+func withOtherPort(service string) string {
+	at := strings.LastIndex(service, ":") + 1
+	port := "8081"
+	if service[at:] == port {
+		port = "8082"
+	}
+	return notation.ShellWord(service[:at] + port)
 }
 
 func newServer(node *hearsay.Node, listener net.Listener, handler http.Handler, log *slog.Logger) *server {
