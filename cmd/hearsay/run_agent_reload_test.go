@@ -127,6 +127,9 @@ func TestReloadReadsTheSeedsFile(t *testing.T) {
 		writeConfiguration(t, "seeds", seed.bound)
 		requireAll(t, h.mustRun(t, "reload"), "changed: seeds_file")
 		h.mustRun(t, "wait", "-members", "2", "-timeout", "3s")
+
+		writeConfiguration(t, "seeds", seed.bound+"\n127.0.0.1:port")
+		h.requireFailure(t, exitFailure, "seeds:2", "reload")
 	})
 }
 

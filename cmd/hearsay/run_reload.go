@@ -19,8 +19,8 @@ func reloadCommand(h host) *cobra.Command {
 handlers from its configuration, as SIGHUP does, and lists any changed settings that require a
 restart. If the configuration is invalid, nothing changes and the exit code is 1.
 
-The agent also rereads its keys, certificates, revocation list and seeds. If it cannot load keys or
-certificates, it keeps the previous ones, and the exit code is 1.
+The agent also rereads its keys, certificates, revocation list and seeds. If one of these files is
+missing or invalid, the exit code is 1, and the agent keeps its previous keys and certificates.
 
 A value set at run time is kept, unless that value has since been changed in the configuration.`,
 		Example: "  hearsay reload",

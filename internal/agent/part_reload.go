@@ -157,10 +157,11 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 func (l *reloader) reloadFiles() (changed []string, err error) {
 	files := nodeFileContents(l.first)
 	for _, problem := range nodeapi.Of(l.running.Node).ReloadFiles() {
-		err = errors.Join(err, fmt.Errorf("the settings are reloaded, but the agent reports: %s: %s", problem.Text, problem.Remedy))
+		err = errors.Join(err, fmt.Errorf("%s: %s", problem.Text, problem.Remedy))
 	}
+	err = errors.Join(err, l.started.CheckSeedsFile()) // the node reads it in the background, because it looks up names
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the settings are reloaded, but the agent reports: %w", err)
 	}
 	changed = differentSettings(l.files, files)
 	l.files = files

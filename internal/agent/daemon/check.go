@@ -95,12 +95,7 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 	}
 	c.warnIfUnsaved("state_file", c.Files.State)
 	c.warnIfUnsaved("agent.changes_file", c.Files.Changes)
-	if file, ok := cfg.Resolver.(discovery.File); ok {
-		file.Lookup = anyHost{}
-		if _, err := file.Resolve(ctx); err != nil {
-			problems = append(problems, fmt.Errorf("seeds_file: %w", err))
-		}
-	}
+	problems = append(problems, c.CheckSeedsFile())
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
@@ -112,6 +107,19 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 			len(warnings), strings.Join(warnings, "\n"))
 	}
 	return c, nil
+}
+
+// CheckSeedsFile returns an error if the node could not read all of its seeds_file. It looks up no name.
+func (c *Config) CheckSeedsFile() error {
+	file, ok := c.Node.Resolver.(discovery.File)
+	if !ok {
+		return nil
+	}
+	file.Lookup = anyHost{}
+	if _, err := file.Resolve(context.Background()); err != nil {
+		return fmt.Errorf("seeds_file: %w", err)
+	}
+	return nil
 }
 
 // warnIfUnsaved warns if this user cannot write the file of a setting, whose default is in the data directory.
