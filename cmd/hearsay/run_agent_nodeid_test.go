@@ -70,6 +70,8 @@ func TestAgentsKeepTheirQuorumUnderNewHostNames(t *testing.T) {
 		for _, flags := range []string{"-expect 3", "-expect 3 -id new0", "-expect 1"} {
 			h.requireRefusal(t, containerArgs(volumes[0], flags), "has the vote", "give -id old0", "delete the file")
 		}
+		h.requireFailure(t, daemon.ExitConfig, "has the vote", containerArgs(volumes[0], "-expect 3 -check")...)
+		h.requireFailure(t, exitDone, "has the vote", containerArgs(volumes[0], "-expect 3 -check -id elsewhere")...)
 		refusal := h.requireRefusal(t, containerArgs(volumes[1], "-expect 3"))
 		remedy := regexp.MustCompile(`-set agent\.\w+=\w+`).FindString(refusal)
 		run(remedy, regexp.MustCompile(`-id \w+ -set cluster=\w+`).FindString(refusal), "-id old2 "+remedy)

@@ -111,6 +111,9 @@ func (c *Config) refuseToDropVote(dir string) error {
 		return nil
 	}
 	refusal := wording.FileOfOtherNode{Path: filepath.Join(dir, logfile.QuorumName), Content: "the vote", Cluster: c.Node.Cluster, NodeID: owner}
+	if c.SourceOf("node_id") == "default" { // even a plain check is then about the node that has the name of this host
+		return refusal
+	}
 	return c.HostProblem(refusal, "node_id", "data_dir", expectKey, quorumDirKey, settings.KeepNodeIDKey)
 }
 
