@@ -25,6 +25,8 @@ type startup struct {
 	// batches counts the messages with existing data that have arrived, as a sign of progress. New writes do not count,
 	// because a replica whose transfer is stuck gets them too.
 	batches atomic.Uint64
+	// advertWait delays readiness while too few members are known to run the service.
+	advertWait nodeapi.AdvertWait
 }
 
 // need tells the node's readiness check what the member still lacks. The zero Need means nothing. The member does not wait
@@ -155,8 +157,13 @@ func (s *Service) reviewStartup() {
 // serve, so the first member of a release that adds a map on disk becomes ready.
 func (s *Service) needToServe() nodeapi.Need {
 	top := s.topology.Load()
-	canServe := s.group.IsWorking() && !top.isBarred && s.countStoring(top) >= s.minReplicas()
-	if !canServe {
+	hasTooFew := s.countStoring(top) < s.minReplicas()
+	switch {
+	case !s.group.IsWorking(), top.isBarred:
+		return nodeapi.Need{}
+	case hasTooFew && len(top.notDeployed) > 0:
+		return s.startup.advertWait.Need(s.host, s.node, s.reportName()+": the member has not heard yet whether the others run it")
+	case hasTooFew:
 		return nodeapi.Need{}
 	}
 	var lacking []int

@@ -15,10 +15,10 @@ import (
 // This file has the rule for starts: a member first becomes ready when the next one may go.
 //
 // Each part of the node says what the running members can still give it, such as a vote or replicas. The node is ready once
-// no part has such a need. It gives up on a need that makes no progress, so that no rollout hangs; the rule of nodeapi.HandOver
-// then protects the next stop. But it never gives up on an essential need, such as that of a new member for a store that works:
-// such a member could not replace the next one. Only a shutdown ends readiness, because a common fault would otherwise make all
-// members unready at once.
+// all parts are without such a need at the same time. It gives up on a need that makes no progress, so that no rollout hangs; the
+// rule of nodeapi.HandOver then protects the next stop. But it never gives up on an essential need, such as that of a new member for
+// a store that works: such a member could not replace the next one. Only a shutdown ends readiness, because a common fault would
+// otherwise make all members unready at once.
 
 const (
 	// stallPeriods without progress end the wait for a need. That outlasts a failover, and the founding of a quorum.
@@ -47,14 +47,18 @@ type readiness struct {
 // startingPart is a part for which readiness waits.
 type startingPart struct {
 	need func() nodeapi.Need
-	// last has been the need for idleLooks.
-	last      nodeapi.Need
+	// last is the need at the last look.
+	last nodeapi.Need
+	// idle is the last need other than none, and idleLooks have found it. So a need that comes and goes makes no progress.
+	idle      nodeapi.Need
 	idleLooks int
 	// isOver: the node no longer waits for it.
 	isOver bool
 	// isWatched: a goroutine follows its progress.
 	isWatched bool
 }
+
+func (p *startingPart) isWaiting() bool { return !p.isOver && p.last != nodeapi.Need{} }
 
 // AddPart makes readiness wait for the needs of a part, until remove is called. need must not wait, and can be called
 // concurrently.
@@ -109,12 +113,13 @@ func (m *Machine) lookAt(p *startingPart) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m.noteNeed(p, need)
-	p.idleLooks++
+	if need == p.idle {
+		p.idleLooks++
+	}
 	switch {
 	case need == nodeapi.Need{}:
-		// The others can give this part nothing while another one is halted, as by a quorum that is down. They can afterwards.
-		isHalted := slices.ContainsFunc(r.parts, func(other *startingPart) bool { return other.last.IsEssential })
-		p.isOver = p.isOver || !isHalted
+		// What another part waits for, such as a quorum, can let the members give this one more.
+		p.isOver = p.isOver || !slices.ContainsFunc(r.parts, (*startingPart).isWaiting)
 	case p.idleLooks > stallPeriods*looksPerPeriod && !need.IsEssential:
 		p.isOver = true
 		m.scheduler.Go(func() {
@@ -125,17 +130,23 @@ func (m *Machine) lookAt(p *startingPart) bool {
 	return p.isWatched
 }
 
-// noteNeed notes the latest need of a part. An essential one renews the wait for it, and for the satisfied parts. The caller holds
-// readiness.mu.
+// noteNeed notes the latest need of a part. A new one renews the wait for the satisfied parts, and an essential one also that for
+// its own part. The caller holds readiness.mu.
 func (m *Machine) noteNeed(p *startingPart, need nodeapi.Need) {
 	if need == p.last {
 		return
 	}
-	p.last, p.idleLooks = need, 0
-	if need.IsEssential && slices.Contains(m.readiness.parts, p) {
-		m.watchPart(p)
-		m.watchSatisfiedParts()
+	p.last = need
+	if need == (nodeapi.Need{}) || !slices.Contains(m.readiness.parts, p) {
+		return
 	}
+	if need != p.idle {
+		p.idle, p.idleLooks = need, 0
+	}
+	if need.IsEssential {
+		m.watchPart(p)
+	}
+	m.watchSatisfiedParts()
 }
 
 // Ready is hearsay.Ready.

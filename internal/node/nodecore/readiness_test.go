@@ -272,13 +272,33 @@ func TestEssentialNeedCountsAfterAPartWasSatisfied(t *testing.T) {
 	}
 }
 
-// While the quorum is down, nobody can send replicas. They are due once it is back.
-func TestPartsAreAskedAgainAfterAHalt(t *testing.T) {
+// Until the quorum works, nobody can send replicas. They are due afterwards.
+func TestPartsAreAskedAgainWhileAnotherWaits(t *testing.T) {
+	for wait, need := range map[time.Duration]nodeapi.Need{
+		time.Minute:      {Text: "no lease", IsEssential: true},
+		10 * time.Second: {Text: "no vote"},
+	} {
+		t.Run(need.Text, func(t *testing.T) {
+			n := newFakeNode(t, 0)
+			replicas := n.addPart(nodeapi.Need{})
+			n.run(time.Second)
+			vote := n.addPart(need)
+			n.run(wait)
+			*vote, *replicas = nodeapi.Need{}, nodeapi.Need{Text: "no replicas"}
+			n.wantUnready("no replicas")
+		})
+	}
+}
+
+func TestNeedsThatTakeTurnsMakeNoProgress(t *testing.T) {
 	n := newFakeNode(t, 0)
-	replicas := n.addPart(nodeapi.Need{})
-	n.run(time.Second)
-	vote := n.addPart(nodeapi.Need{Text: "no lease", IsEssential: true})
-	n.run(time.Minute)
-	*vote, *replicas = nodeapi.Need{}, nodeapi.Need{Text: "no replicas"}
-	n.wantUnready("no replicas")
+	moving := nodeapi.Need{Text: "moving"}
+	first, second := n.addPart(moving), n.addPart(nodeapi.Need{})
+	for range 13 { // each has the need for 3 s at a time, so the first one's 20 s end in the last turn
+		n.wantUnready(moving.Text)
+		n.run(3 * time.Second)
+		*first, *second = *second, *first
+	}
+	n.run(3 * time.Second)
+	n.wantReady()
 }
