@@ -59,6 +59,8 @@ type Group struct {
 	fearsLoneStart bool
 	// isNewCandidate is true from a start without a vote or data on the disk until the member has joined a group and needs nothing more.
 	isNewCandidate bool
+	// advertWait delays readiness while the members know of too few candidates to found a group.
+	advertWait nodeapi.AdvertWait
 	// mustStepAgain is true if the present step has itself produced an input: the Raft leader's response to its own renewal.
 	mustStepAgain bool
 	alarm         *alarm

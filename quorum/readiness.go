@@ -49,6 +49,8 @@ func (g *Group) need() (need nodeapi.Need) {
 		// its vote.
 		case !g.isCandidacyPublished(), g.disk.otherNodeLog != nil && !g.mayNeedOtherNodeFile():
 			need.Text = "the member has not offered its vote yet"
+		case !g.hasGroup() && !g.isWorking() && g.mayGetCandidates():
+			need = g.advertWait.Need(g.runtime.Host, g.node, "the member has not heard yet whether the others offer their votes")
 		case !g.isWorking(): // ready: waiting could block the deployment that starts the missing voters
 		case !g.holdings.hasLease:
 			need.Text = "the member has no lease of the quorum yet"
@@ -102,6 +104,11 @@ func (g *Group) mayGetThreeVoters() bool {
 	if len(g.session.voters) >= voters.Small || g.config.Expect < voters.Small {
 		return false
 	}
+	return g.mayGetCandidates()
+}
+
+// mayGetCandidates reports whether a member has not said whether it is a candidate.
+func (g *Group) mayGetCandidates() bool {
 	for m := range g.node.View().Members() {
 		if nodeapi.IsStaying(m) && !g.hasSaidWhetherItVotes(m.ID) {
 			return true

@@ -37,6 +37,8 @@ type Host interface {
 	AwaitedNewcomers(ctx context.Context) []membership.Member
 	// ReturnPatience is how long HandOver waits for a successor that it has lost.
 	ReturnPatience() time.Duration
+	// WaitConvergedApartFromQuarantines waits until all members that are not quarantined have this node's state, and it has theirs.
+	WaitConvergedApartFromQuarantines(ctx context.Context) (result membership.Converged, isPartial bool, err error)
 
 	quorumHost
 	storageHost
@@ -73,8 +75,6 @@ type topicHost interface {
 	// MarkUnfinished marks the leave as unfinished until finish is called, and LeftInOrder reports whether a member has left without that.
 	MarkUnfinished() (finish func(), err error)
 	LeftInOrder(view *membership.View, id string) bool
-	// WaitConvergedApartFromQuarantines waits until all members that are not quarantined have this node's state.
-	WaitConvergedApartFromQuarantines(ctx context.Context) (result membership.Converged, isPartial bool, err error)
 }
 
 // Need is what a part lacks before its node is ready. The zero value means nothing.
