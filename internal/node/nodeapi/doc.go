@@ -39,7 +39,7 @@
 // # The start
 //
 // [Host.AddPart] keeps the node unready while the part has a [Need]. The node gives up on a need after 20 probe intervals without
-// progress, unless it is essential.
+// progress, unless it is essential. A part that does not wait for members without it uses an [AdvertWait] first.
 //
 // # The stop
 //
