@@ -84,8 +84,9 @@ func (f *faults) crash(n *sim.Node, d time.Duration) {
 
 // acceptLosses lets the shards that wait go on without their data, once all members are back.
 func (f *faults) acceptLosses() {
-	f.awaitLong(func() bool { return f.isUnited() }) // a drain can still wait for the decision
-	f.run(defaultTimeout)                            // the leaseholders find the replicas that have returned
+	// A drain can still be waiting, because a shard that goes on without its data continues from a stale replica, maybe of that member.
+	f.awaitLong(f.isUnited)
+	f.run(defaultTimeout) // the leaseholders find the replicas that have returned
 	f.awaitLong(func() bool {
 		for _, n := range f.Nodes() {
 			if n != f.client {
