@@ -38,6 +38,8 @@ type simDisk struct {
 	unwritable, unreadable string
 	// damaged has the keys that Save refuses until they are written.
 	damaged map[string]bool
+	// volume is nil unless a batched disk can be measured.
+	volume *simVolume
 }
 
 func (d *simDisk) Save(key string) ([]byte, error) {
@@ -204,7 +206,7 @@ func (d *deployment) openStore(n *sim.Node, _ *Config) (store, Store, error) {
 		return disk.store, disk, nil
 	default:
 		memory := maps.Clone(disk.store)
-		return memory, batchDisk{disk, n, memory}, nil
+		return memory, batchDisk{disk, n, memory}.onVolume(), nil
 	}
 }
 

@@ -75,7 +75,7 @@ package sharded
 //	tenure*.go          a leaseholder's takeover and in-sync sets; tenure_rules.go says why no confirmed change is lost
 //	replicate_*.go      followers, and the messages that move data
 //	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
-//	store_*.go          what a DurableStore keeps, to which quorum it belongs, and abandoned replicas
+//	store_*.go          what a DurableStore keeps, to which quorum it belongs, abandoned replicas, and troubled disks
 //	operator.go         the decisions of an operator: accepting a loss, and what becomes of replicas that return
 //	clock.go            the service's use of the cluster time, and the monotonic time
 //	report*.go          findings, metrics and warnings
@@ -83,7 +83,7 @@ package sharded
 // The packages in internal know nothing of the service:
 //
 //	keyindex            the versions of the keys of one replica
-//	disk                group commit, detection of stalls, and the listing of a DurableStore
+//	disk                group commit, the space and the speed of a disk, and the listing of a DurableStore
 //	semaphore           the semaphore behind all budgets, and behind the access to a shard
 //	transfer            messages that exceed the size of a call
 //	mapfile             the format of an export

@@ -32,6 +32,8 @@ const (
 	kindMismatch     = "shard_settings_differ"
 	kindNoUpkeep     = "shard_store_upkeep_failed"
 	kindNoRoutes     = "shard_routes_missing"
+	kindDiskLow      = "shard_disk_low"
+	kindDiskFull     = "shard_disk_full"
 )
 
 const (
@@ -192,7 +194,7 @@ func (r *reporter) firstProblem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range r.findings {
-		if !slices.Contains([]string{kindBeganWithout, kindBelowCopies, kindNoUpkeep, kindNoRoutes}, f.Kind) {
+		if !slices.Contains([]string{kindBeganWithout, kindBelowCopies, kindNoUpkeep, kindNoRoutes, kindDiskLow}, f.Kind) {
 			return " (" + problemText(f) + ")"
 		}
 	}
@@ -299,6 +301,9 @@ func (r *reporter) report(now time.Time) {
 		"shards_short_of_replicas": float64(len(v.short)),
 		"shards_below_copies":      float64(v.belowCopies),
 	}
+	if space := s.space.latest.Load(); space != nil {
+		gauges["disk_room_bytes"] = float64(max(space.Room(), 0))
+	}
 	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
 	if s.repairsValues() {
 		r.reportRepairs(counters, now)
@@ -323,7 +328,7 @@ func (r *reporter) isLogDue(kind string, now time.Time) bool {
 		return false
 	case !wasLogged:
 		return true
-	case kind == kindNoUpkeep: // it lasts long, and is not urgent
+	case kind == kindNoUpkeep || kind == kindDiskLow: // it lasts long, and is not urgent
 		return false
 	}
 	return now.Sub(last) >= logInterval

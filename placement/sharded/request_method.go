@@ -109,7 +109,7 @@ type keyHandler struct {
 	isAtomic bool
 }
 
-// retryableError wraps an error of a keyHandler that should lead to a retry, instead of going to the caller.
+// retryableError wraps an error of a keyHandler that counts as a refusal by the service. It leads to a retry unless it is final.
 // It does not embed the error, or go doc would list no constructor of this package under its type.
 type retryableError struct{ cause error }
 
@@ -219,6 +219,7 @@ type keyRequest struct {
 func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 	k := &keyRequest{s: s, call: call}
 	k.isWrite = !call.IsRead
+	k.requestBytes = len(call.Request)
 	h, _ := s.keyHandler(call.Method)
 	k.isIdempotent = h.isIdempotent
 	k.isCreation = h.isCreation

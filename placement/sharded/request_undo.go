@@ -6,7 +6,7 @@ import (
 )
 
 // A handler of the application writes to the Store in place. If it panics, or returns because its context has ended, it may have
-// done only a part of its work. It may also leave more data than can be replicated. This file then puts its key back. A Map needs
+// done only a part of its work. It may also leave more data than can be stored. This file then puts its key back. A Map needs
 // none of this, because its handlers store a value in one step, at their end.
 
 // undo is what Store.Save gave for a key before a handler could write it.
@@ -48,16 +48,23 @@ func (sh *shard) undoUnfinished(op *operation) (isUndone bool, err error) {
 	return true, err
 }
 
-// undoOversized puts the key back if the handler has let it grow beyond MaxBytes, to a size. The error replaces the handler's
-// response. The caller has access to the Store.
-func (sh *shard) undoOversized(op *operation, size int) error {
-	if size <= MaxBytes || !op.undo.isPossible || len(op.undo.saved) > MaxBytes {
+// undoOversized puts the key back if the handler has let its data grow beyond MaxBytes, or although a disk is full. The error replaces
+// the handler's response. The caller has access to the Store.
+func (sh *shard) undoOversized(op *operation, data []byte) error {
+	if !op.undo.isPossible {
+		return nil
+	}
+	excess := sh.checkGrowth(op.key, data)
+	if len(data) > MaxBytes && len(op.undo.saved) <= MaxBytes {
+		excess = refusef("the key would have %d bytes, and the limit is %d: distribute the data over several keys", len(data), MaxBytes)
+	}
+	if excess == nil {
 		return nil
 	}
 	if err := sh.s.load(op.key, op.undo.saved); err != nil {
 		return failedWritef("the key has grown too large, and that cannot be undone: %v", err)
 	}
-	return failedWritef("the key would have %d bytes, and the limit is %d: distribute the data over several keys", size, MaxBytes)
+	return failedWritef("%v", excess)
 }
 
 // failedWritef returns the refusal of a write whose handler has run. It stays in doubt, because the handler may have had effects

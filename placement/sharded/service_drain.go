@@ -60,15 +60,16 @@ func (s *Service) successors(table *placement.Table) (ids []string) {
 	return ids
 }
 
-// startingSuccessors returns the members that will soon be able to own shards: they read their Store, or await their first
-// lease.
+// startingSuccessors returns the members that will soon be able to own shards: they read their Store, await their first
+// lease, or are on standby.
 func (s *Service) startingSuccessors(top *topology, table *placement.Table) []string {
 	if !s.group.IsWorking() {
 		return nil
 	}
 	ids, owners := slices.Clone(top.loading), s.successors(table)
 	for _, m := range top.others {
-		if m.advert.IsStarting && !slices.Contains(owners, m.ID) {
+		isComing := m.advert.IsStarting || m.advert.IsOnStandby
+		if isComing && !slices.Contains(owners, m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -47,12 +47,15 @@ func (s *Service) need() nodeapi.Need {
 		// Likewise, because they can pass no data to this member.
 		return nodeapi.Need{Text: s.reportName() + ": " + old.String(), IsEssential: true}
 	}
-	if err := s.disk.problem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
+	if err := s.fillProblem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
 		// Likewise. A member that has started with replicas is not held up, because the others may need those.
 		return nodeapi.Need{Text: fmt.Sprintf("%s: the member is new, and cannot store its replicas: %v", s.reportName(), err), IsEssential: true}
 	}
 	return cmp.Or(s.needToGet(), s.needToServe(), s.needToGive())
 }
+
+// fillProblem returns why the member's disk takes no replicas, or nil.
+func (s *Service) fillProblem() error { return cmp.Or(s.disk.problem(), s.space.problem()) }
 
 // haltingFinding returns a reason why the member stores no shards, if that also keeps it from becoming ready. Otherwise it returns nil.
 func (s *Service) haltingFinding() *hearsay.Finding {
@@ -140,7 +143,7 @@ func (s *Service) isReentering() bool {
 
 // reviewStartup ends the startup if the member has all its replicas.
 func (s *Service) reviewStartup() {
-	cannotFill := s.startup.wasEmpty && s.disk.problem() != nil
+	cannotFill := s.startup.wasEmpty && s.fillProblem() != nil
 	hasLostLease := s.placement.HasEntered() && !s.placement.InContact()
 	if cannotFill || hasLostLease || s.hasAbandoned() {
 		s.startup.wasWithdrawn.Store(true)

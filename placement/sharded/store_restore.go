@@ -32,6 +32,7 @@ func (s *Service) openDisk(store DurableStore) error {
 	if batched, ok := store.(BatchStore); ok {
 		s.disk.committer = s.newCommitter(batched)
 	}
+	s.space.measure()
 	listed, err := disk.List(store, len(s.all), keyNotePrefix)
 	if err != nil {
 		return fmt.Errorf("sharded: the Store cannot list its notes and keys: %w", err)

@@ -48,10 +48,11 @@ func (t *tenure) outlastsRestart(top *topology, includes func(*follower) bool) b
 // that.
 func (t *tenure) isSpare(f *follower, top *topology) bool {
 	owners := top.table.OwnersOf(t.shard.number)
+	mayLeaveAtOnce := top.awaitsRestart() || f.member.advert.IsOnStandby
 	switch {
 	case slices.Contains(owners, f.member.ID) || top.firstOwner(t.shard.number) != top.self:
 		return false
-	case top.awaitsRestart() && !top.eligible[f.member.ID] && t.outlastsRestart(top, (*follower).staysInSet):
+	case mayLeaveAtOnce && !top.eligible[f.member.ID] && t.outlastsRestart(top, (*follower).staysInSet):
 		return true
 	}
 	return len(owners) >= t.s.minSuccessors() && !slices.ContainsFunc(owners[1:], func(id string) bool {

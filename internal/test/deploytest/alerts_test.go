@@ -67,6 +67,8 @@ func TestAlertsFire(t *testing.T) {
 		{"a replaced replica", "", []string{`hearsay_findings{kind="shard_below_copies"} 0x9 1x2 0x7`}},
 		{"a wrong clock", "HearsayShardsDegraded", lasting("shard_clock_wrong")},
 		{"another type", "HearsayShardsDegraded", lasting("shard_settings_differ")},
+		{"a disk that fills up", "HearsayShardsDegraded", lasting("shard_disk_low")},
+		{"a full disk", "HearsayShardsDegraded", lasting("shard_disk_full")},
 		{"a failed store", "HearsayShardsDegraded", lasting("shard_store_failed")},
 		{"a replica that returns after its loss", "HearsayShardsDegraded", lasting("shard_replica_abandoned")},
 		{"the wrong disk", "HearsayShardsDegraded", lasting("shard_store_foreign")},

@@ -2,6 +2,7 @@ package diskstore
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"syscall"
 
@@ -39,6 +40,15 @@ func isWasteful(d *database) bool {
 
 // spareDiskBytes returns the space that a copy of some bytes leaves free, so that it makes no commit fail.
 func spareDiskBytes(copiedBytes int64) int64 { return min(copiedBytes, 64<<20) }
+
+// freeDiskBytes returns the free space on the disk of a file, or a huge number if that is unknown.
+func freeDiskBytes(name string) int64 {
+	total, free := measureDisk(name)
+	if total == 0 {
+		return math.MaxInt64
+	}
+	return free
+}
 
 // beginCompaction fails if the disk has no room for the copy.
 func beginCompaction(d *database) (*compaction, error) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -27,6 +28,8 @@ type database struct {
 	// refuses a file that has been exchanged or has gone back.
 	identity fs.FileInfo
 	syncedID int
+	// usage follows each change. It is never nil.
+	usage atomic.Pointer[usage]
 }
 
 // createDatabase creates a database with empty buckets. The file gets its name only when it is complete, because bbolt cannot
@@ -53,7 +56,8 @@ func writeEmptyDatabase(name string) error {
 
 // openDatabase checks the structure of an existing database (pagecheck.go), and opens it for writing.
 func openDatabase(name string) (*database, error) {
-	if err := checkPages(name); err != nil {
+	freeBytes, err := checkPages(name)
+	if err != nil {
 		return nil, err
 	}
 	h, err := openHandle(name, bbolt.Options{})
@@ -62,6 +66,11 @@ func openDatabase(name string) (*database, error) {
 	}
 	d := &database{name: name, handle: h}
 	err = h.view(func(tx *bbolt.Tx) (err error) {
+		var s summary
+		if tx.Bucket(summaryBucket) != nil { // format 1 has none
+			s, _ = readSummary(tx) // the first checkpoint reports damage
+		}
+		d.usage.Store(markedUsage(tx.Size(), freeBytes, s.LiveBytes))
 		d.syncedID = tx.ID()
 		d.identity, err = h.file.Stat()
 		return err
@@ -185,6 +194,7 @@ func (d *database) renameOver(next *database) (old *handle, err error) {
 	}
 	d.identity = next.identity
 	d.syncedID = next.syncedID
+	d.usage.Store(next.usage.Load())
 	d.handle, err = openHandle(d.name, bbolt.Options{})
 	if err != nil { // the next transaction tries again
 		d.handle = next.handle
@@ -199,6 +209,7 @@ func (d *database) view(do func(*bbolt.Tx) error) error {
 
 // update runs a writing transaction, and syncs it. After an error, the caller must not use what do writes (see handle.update).
 func (d *database) update(do func(*writeTx) error) error {
+	defer d.noteUsage()
 	return d.withHandle(func(h *handle) error {
 		var id int
 		err := h.update(func(tx *bbolt.Tx) error {
@@ -210,6 +221,12 @@ func (d *database) update(do func(*writeTx) error) error {
 		}
 		return err
 	})
+}
+
+func (d *database) noteUsage() {
+	if s, fileBytes, err := d.summary(); err == nil {
+		d.usage.Store(d.usage.Load().after(fileBytes, s.LiveBytes))
+	}
 }
 
 // summary also returns the size of all pages, whether used or free.

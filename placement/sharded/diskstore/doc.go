@@ -24,6 +24,7 @@ package diskstore
 //	compaction.go     rewriting a database that is mostly empty
 //	migration.go      converting a database of format 1
 //	database.go       the bbolt database, and reopening or replacing its file
+//	usage.go          how much of the database can take new data
 //	writing.go        the size of a transaction, and how full its pages get
 //	layout*.go        the buckets and records of format 2, and reading those of format 1
 //	handle.go         one opening of the file, and the failures from which bbolt does not recover

@@ -65,10 +65,14 @@ func (e *engine) runMaintenance() {
 	}
 }
 
-// needsEarlyCheckpoint reports whether the store is idle, or the active log deletes much of it. Deletions are too short to fill a log.
+// needsEarlyCheckpoint reports whether the store is idle, its disk is low on room, or the active log deletes much of it.
+// Deletions are too short to fill a log.
 func (e *engine) needsEarlyCheckpoint() bool {
 	if e.active.isEmpty() {
 		return false
+	}
+	if space := e.lastSpace.Load(); space != nil && space.IsLow() {
+		return true
 	}
 	size := e.active.file.Size()
 	isIdle := size-e.maintenance.logBytes <= size/idleGrowthDivisor

@@ -50,6 +50,8 @@ type settings struct {
 	ID, Dir, Transport string
 	Seeds              []string
 	Members, Shards    int
+	// HasFullSizeLogs is false if the logs are tiny, so that kills also hit checkpoints.
+	HasFullSizeLogs bool
 }
 
 // pipes connects the test and a member.
@@ -70,7 +72,9 @@ func (s settings) serve() error {
 	if err != nil {
 		return err
 	}
-	engineOf(store).fullLogBytes = 4 << 10 // so that kills also hit checkpoints
+	if !s.HasFullSizeLogs {
+		engineOf(store).fullLogBytes = 4 << 10
+	}
 	node, err := hearsay.Start(context.Background(), hearsay.Config{
 		NodeID: s.ID, Cluster: "texts", Seeds: s.Seeds, DataDir: s.Dir, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Transport: s.transport(),
@@ -115,6 +119,8 @@ type Status struct {
 	Address string
 	Owners  int
 	IsReady bool
+	// Findings has a line for each, with its kind and its problem.
+	Findings string
 }
 
 func (m *Member) Status(_ struct{}, status *Status) error {
@@ -123,7 +129,11 @@ func (m *Member) Status(_ struct{}, status *Status) error {
 	if table := m.texts.Shards().Table(); table.Settled() {
 		status.Owners = len(table.Members())
 	}
-	return nil
+	findings, err := m.node.Findings()
+	for _, f := range findings {
+		status.Findings += f.Kind + ": " + f.Problem + "\n"
+	}
+	return err
 }
 
 func (m *Member) Drain(deadline time.Time, _ *struct{}) error {

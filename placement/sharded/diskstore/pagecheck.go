@@ -23,6 +23,8 @@ type pageCheck struct {
 	pageBytes int64
 	// isSeen has an element for each page ID. It is true once the check has met a reference to that page.
 	isSeen []bool
+	// freePages is the length of the freelist, once that is checked.
+	freePages int64
 }
 
 // The parts of bbolt's file format, version 2, that the check needs. Numbers have the byte order of the machine.
@@ -60,37 +62,41 @@ type page struct {
 	items []byte
 }
 
-// checkPages returns an error unless bbolt can safely open a file for writing.
-func checkPages(name string) error {
+// checkPages returns an error unless bbolt can safely open a file for writing. It also returns the size of the free pages.
+func checkPages(name string) (freeBytes int64, err error) {
 	file, err := os.Open(name)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if info.Size() == 0 {
-		return damagef("%s is empty", databaseName)
+		return 0, damagef("%s is empty", databaseName)
 	}
 	// Opening read-only is safe before the check: bbolt then reads only the meta pages, which have checksums.
 	h, err := openHandle(name, bbolt.Options{ReadOnly: true})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer h.close()
-	return h.view(func(tx *bbolt.Tx) error {
+	err = h.view(func(tx *bbolt.Tx) error {
 		if info.Size() < tx.Size() {
 			return damagef("%s has only %d of %d bytes", databaseName, info.Size(), tx.Size())
 		}
 		pageBytes := int64(h.bolt.Info().PageSize)
-		return pageCheck{file, pageBytes, make([]bool, tx.Size()/pageBytes)}.run(tx)
+		c := &pageCheck{file: file, pageBytes: pageBytes, isSeen: make([]bool, tx.Size()/pageBytes)}
+		err := c.run(tx)
+		freeBytes = c.freePages * pageBytes
+		return err
 	})
+	return freeBytes, err
 }
 
 // run checks the freelist, bbolt's root bucket, which lists the other buckets, and each bucket of the store.
-func (c pageCheck) run(tx *bbolt.Tx) error {
+func (c *pageCheck) run(tx *bbolt.Tx) error {
 	if err := c.checkFreelist(int64(tx.ID() % metaPages)); err != nil {
 		return err
 	}
@@ -112,7 +118,7 @@ func (c pageCheck) run(tx *bbolt.Tx) error {
 }
 
 // checkFreelist marks the freelist to which a meta page points, and all pages on that list, as seen.
-func (c pageCheck) checkFreelist(metaPageID int64) error {
+func (c *pageCheck) checkFreelist(metaPageID int64) error {
 	var field [pageIDBytes]byte
 	if _, err := c.file.ReadAt(field[:], metaPageID*c.pageBytes+freelistOffset); err != nil {
 		return err
@@ -134,6 +140,7 @@ func (c pageCheck) checkFreelist(metaPageID int64) error {
 	if count > uint64(len(items)/pageIDBytes) {
 		return badPage(id)
 	}
+	c.freePages = int64(count)
 	for i := range count {
 		if err := c.markSeen(binary.NativeEndian.Uint64(items[pageIDBytes*i:])); err != nil {
 			return err
@@ -144,7 +151,7 @@ func (c pageCheck) checkFreelist(metaPageID int64) error {
 
 // checkSubtree marks a page and all pages below it as seen. All leaves of a B+tree are at the same depth. So if the first child
 // of a branch is a leaf, the other children are marked without being read, which spares the check most of the file.
-func (c pageCheck) checkSubtree(id uint64) (isLeaf bool, err error) {
+func (c *pageCheck) checkSubtree(id uint64) (isLeaf bool, err error) {
 	p, err := c.read(id)
 	if err != nil || p.flags == leafFlag {
 		return true, err
@@ -168,7 +175,7 @@ func (c pageCheck) checkSubtree(id uint64) (isLeaf bool, err error) {
 }
 
 // read marks a page and its overflow pages as seen, and returns the page.
-func (c pageCheck) read(id uint64) (page, error) {
+func (c *pageCheck) read(id uint64) (page, error) {
 	if err := c.markSeen(id); err != nil {
 		return page{}, err
 	}
@@ -199,7 +206,7 @@ func (c pageCheck) read(id uint64) (page, error) {
 }
 
 // markSeen records a reference to a page. It fails for a meta page, a page beyond the end, and a page that was seen before.
-func (c pageCheck) markSeen(id uint64) error {
+func (c *pageCheck) markSeen(id uint64) error {
 	if id < metaPages || id >= uint64(len(c.isSeen)) || c.isSeen[id] {
 		return badPage(id)
 	}

@@ -21,6 +21,8 @@ type realFiles struct {
 
 func (f realFiles) SetUser(process nodeapi.Host) { simulatedUsers.set(f.store, process) }
 
+func (f realFiles) Space() disk.Space { return f.engine.space() }
+
 func (f realFiles) SkippedUpkeep() (problem, remedy string) {
 	err := f.engine.checkpoint.compactionProblem()
 	if err == nil {

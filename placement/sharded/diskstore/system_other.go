@@ -2,13 +2,10 @@
 
 package diskstore
 
-import (
-	"math"
-	"os"
-)
+import "os"
 
 // unlockMapped leaves it to the closing of the file to release bbolt's lock.
 func unlockMapped(*os.File) {}
 
-// freeDiskBytes returns a huge number, so only a failed write reveals a full disk.
-func freeDiskBytes(string) int64 { return math.MaxInt64 }
+// measureDisk knows nothing, so only a failed write reveals a full disk.
+func measureDisk(string) (total, free int64) { return 0, 0 }

@@ -13,6 +13,8 @@ type Files interface {
 	SetUser(process nodeapi.Host)
 	// SkippedUpkeep says why a compaction has failed, and what to do. Both are empty if none has. It never waits for the disk.
 	SkippedUpkeep() (problem, remedy string)
+	// Space measures the store and its volume. It may wait for the disk.
+	Space() Space
 }
 
 // FilesOf returns the private part of a diskstore.Store, or of a store that embeds one. It returns nil for other stores.

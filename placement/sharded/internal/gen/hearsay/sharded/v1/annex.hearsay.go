@@ -42,6 +42,10 @@ type Annex struct {
 	TellsTime bool
 	// Whether its Store has failed, or must not be used.
 	CannotStore bool
+	// Absent if it cannot measure its disk.
+	Space *DiskSpace
+	// Whether it has left its shards to the others because of its disk. It returns if they need it.
+	IsOnStandby bool
 
 	unknown wire.Unknown
 }
@@ -174,6 +178,22 @@ func (m *Annex) GetCannotStore() bool {
 	return false
 }
 
+// GetSpace returns Space, or the zero value if it is absent or m is nil.
+func (m *Annex) GetSpace() *DiskSpace {
+	if m != nil {
+		return m.Space
+	}
+	return nil
+}
+
+// GetIsOnStandby returns IsOnStandby, or the zero value if it is absent or m is nil.
+func (m *Annex) GetIsOnStandby() bool {
+	if m != nil {
+		return m.IsOnStandby
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Annex) String() string {
 	return wire.Text(m)
@@ -236,6 +256,12 @@ func (m *Annex) Size() int {
 		n += 3
 	}
 	if m.CannotStore {
+		n += 3
+	}
+	if m.Space != nil {
+		n += 2 + wire.SizeBytes(m.Space.Size())
+	}
+	if m.IsOnStandby {
 		n += 3
 	}
 	return n
@@ -326,6 +352,15 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.CannotStore {
 		b = append(b, 0xf8, 0x01, 1)
+	}
+	if m.Space != nil {
+		b = append(b, 0xc2, 0x02, 0)
+		start := len(b)
+		b = m.Space.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if m.IsOnStandby {
+		b = append(b, 0xc8, 0x02, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -578,6 +613,45 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.CannotStore = false
 	}
+	// space
+	if i+2 < len(b) && b[i] == 0xc2 && b[i+1] == 0x02 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(48) {
+			return wire.ErrLimit
+		}
+		if m.Space == nil {
+			m.Space = new(DiskSpace)
+		}
+		if err := m.Space.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Space = nil
+	}
+	// is_on_standby
+	if i+2 < len(b) && b[i] == 0xc8 && b[i+1] == 0x02 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsOnStandby = v != 0
+	} else {
+		m.IsOnStandby = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -709,6 +783,39 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.CannotStore = v != 0
+		case 0x142:
+			// space
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Space != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Space.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(48) {
+					return wire.ErrLimit
+				}
+				if m.Space == nil {
+					m.Space = new(DiskSpace)
+				}
+				if err := m.Space.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
+		case 0x148:
+			// is_on_standby
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsOnStandby = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -777,6 +884,12 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.CannotStore != o.CannotStore {
 		return false
 	}
+	if (m.Space == nil) != (o.Space == nil) || m.Space != nil && !m.Space.Equal(o.Space) {
+		return false
+	}
+	if m.IsOnStandby != o.IsOnStandby {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -813,6 +926,8 @@ func (m *Annex) CopyFrom(o *Annex) {
 	c.Stake = o.Stake
 	c.TellsTime = o.TellsTime
 	c.CannotStore = o.CannotStore
+	c.Space = o.Space.Clone()
+	c.IsOnStandby = o.IsOnStandby
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

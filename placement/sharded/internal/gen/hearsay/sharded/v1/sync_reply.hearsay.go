@@ -31,6 +31,8 @@ type SyncReply struct {
 	HasSurplus bool
 	// The keys of Sync.lost of which it has that version now.
 	LostKeys [][]byte
+	// How many further bytes its disk can take: negative for none, and 0 if it cannot measure that.
+	Headroom int64
 
 	unknown wire.Unknown
 }
@@ -123,6 +125,14 @@ func (m *SyncReply) GetLostKeys() [][]byte {
 	return nil
 }
 
+// GetHeadroom returns Headroom, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetHeadroom() int64 {
+	if m != nil {
+		return m.Headroom
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *SyncReply) String() string {
 	return wire.Text(m)
@@ -171,6 +181,9 @@ func (m *SyncReply) Size() int {
 	}
 	for _, v := range m.LostKeys {
 		n += 1 + wire.SizeBytes(len(v))
+	}
+	if m.Headroom != 0 {
+		n += 2 + wire.SizeVarint(wire.ZigZag(m.Headroom))
 	}
 	return n
 }
@@ -247,6 +260,13 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x5a), uint64(n))
 		}
 		b = append(b, x...)
+	}
+	if v := wire.ZigZag(m.Headroom); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xa0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
+		}
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -493,6 +513,19 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.LostKeys = m.LostKeys[:k+1]
 		m.LostKeys[k] = append(m.LostKeys[k][:0], s...)
 	}
+	// headroom
+	if i+2 < len(b) && b[i] == 0xa0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Headroom = wire.UnZigZag(v)
+	} else {
+		m.Headroom = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -649,6 +682,13 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 			}
 			m.LostKeys = m.LostKeys[:k+1]
 			m.LostKeys[k] = append(m.LostKeys[k][:0], s...)
+		case 0xa0:
+			// headroom
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Headroom = wire.UnZigZag(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -722,6 +762,9 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 			return false
 		}
 	}
+	if m.Headroom != o.Headroom {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -765,6 +808,7 @@ func (m *SyncReply) CopyFrom(o *SyncReply) {
 	for i := range o.LostKeys {
 		c.LostKeys[i] = slices.Clone(o.LostKeys[i])
 	}
+	c.Headroom = o.Headroom
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
