@@ -16,10 +16,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
+	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 )
 
 // readyInterval is how often a starting member checks whether it can log that it is ready.
 const readyInterval = 100 * time.Millisecond
+
+// closeTimeout is how long the end of a member waits for its stores.
+const closeTimeout = 3 * time.Second
 
 // servicePart is the part of the daemon that runs the program's start function, and serves its handler. It starts after cluster
 // state and the quorum, and before readiness is served.
@@ -129,5 +133,21 @@ func (p *servicePart) end() (err error) {
 	if p.server != nil {
 		err = p.server.close()
 	}
-	return errors.Join(err, p.member.StopFailure(), p.member.CloseStores())
+	return errors.Join(err, p.member.StopFailure(), p.closeStores())
+}
+
+// closeStores gives up on a disk that hangs. That is no failure, because a store has synced all that was confirmed.
+func (p *servicePart) closeStores() error {
+	closed := make(chan error, 1)
+	go func() { closed <- p.member.CloseStores() }()
+	limit := time.NewTimer(closeTimeout)
+	defer limit.Stop()
+	select {
+	case err := <-closed:
+		return err
+	case <-limit.C:
+		p.running.Log.Warn("the member ends without closing its stores, which loses no write; check its disk", "waited", closeTimeout)
+		logqueue.Flush(p.running.Log)
+		return nil
+	}
 }

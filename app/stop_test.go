@@ -203,3 +203,21 @@ func TestLongLeaveServesNoLongerThanAUsualStop(t *testing.T) {
 		must(t, errors.Join(stopFirst(), stopLast()))
 	})
 }
+
+// hangingStore returns from Close at the end of the test.
+type hangingStore struct{ t *testing.T }
+
+func (s hangingStore) Close() error {
+	<-s.t.Context().Done()
+	return nil
+}
+
+func TestHangingDiskDoesNotKeepTheStopFromEnding(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		stop := launch(t, "", func(a *App) (http.Handler, error) {
+			member.Of(a.AnyNode).AddStore(hangingStore{t})
+			return nil, nil
+		})
+		must(t, timed(t, stop, closeTimeout, member.LeaveTimeout))
+	})
+}

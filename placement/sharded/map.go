@@ -12,7 +12,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/placement"
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
 // A Map is a Service with built-in typed requests. This file has the caller's side, and map_handlers.go the leaseholder's.
@@ -135,12 +134,11 @@ func (m *Map[T]) write(ctx context.Context, method, key string, value *T, ttl ti
 	if value == nil {
 		return nil, methods.NotCalled(method, errors.New("the value is nil: use Delete to remove a key"))
 	}
-	message, err := m.codec.encode(value)
-	if err = cmp.Or(err, checkTTL(ttl)); err != nil {
+	if err := checkTTL(ttl); err != nil {
 		return nil, methods.NotCalled(method, err)
 	}
-	put := shardedv1.MapPut{Message: message, TTL: int64(ttl)}
-	return m.call(ctx, method, key, put.AppendTo(make([]byte, 0, put.Size())))
+	size := m.codec.size(value)
+	return m.callWithinBudget(ctx, method, key, size, func() ([]byte, error) { return m.codec.encodePut(value, size, ttl) })
 }
 
 // Delete removes a key, which need not exist. It is confirmed and retried like Put.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -122,6 +123,34 @@ func TestOneOfManyCreatesAKeyUnderFaults(t *testing.T) {
 			if !isRight || err == errExists && stored == absent {
 				t.Errorf("key %d is %q, and %s has got %v", key, stored, value, err)
 			}
+		}
+	}
+}
+
+// The retry of the loser gives the key a new version, before that of the winner asks whether the key is its own.
+func TestRaceOfCreatesHasAWinnerThroughAFailover(t *testing.T) {
+	const keys = 60
+	for crashAfter := 1500 * time.Microsecond; crashAfter < 4*time.Millisecond; crashAfter += time.Millisecond {
+		c := deployMap(t, 3, inMemory)
+		winners, running := make([]int, keys), 2*keys
+		for key := range keys {
+			for _, n := range c.hosts[:2] {
+				n.Go(func() {
+					isCreated, err := c.maps[n.ID()].Create(c.ctx, fmt.Sprint(key), &word{}, 0)
+					if isCreated {
+						winners[key]++
+					} else if err != nil {
+						t.Errorf("key %d: %v", key, err)
+					}
+					running--
+				})
+			}
+		}
+		c.run(crashAfter)
+		c.hosts[2].Crash()
+		c.until(func() bool { return running == 0 })
+		if slices.Min(winners) != 1 || slices.Max(winners) != 1 {
+			t.Errorf("after a crash at %v, the keys have the winners %v", crashAfter, winners)
 		}
 	}
 }

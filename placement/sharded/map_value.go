@@ -53,10 +53,12 @@ func expiryOfValue(saved []byte) uint64 {
 	return v.Expires
 }
 
+// messageTag begins the application's message in a MapValue or MapPut: field 1, with a length.
+const messageTag = 1<<3 | 2
+
 // cutMessage splits an encoded MapValue or MapPut into the application's message and the other fields, without the copy that
 // Unmarshal makes. Unless an intact message comes first, all is left in rest.
 func cutMessage(encoded []byte) (message, rest []byte) {
-	const messageTag = 1<<3 | 2 // field 1, with a length
 	if len(encoded) == 0 || encoded[0] != messageTag {
 		return nil, encoded
 	}
@@ -117,6 +119,32 @@ func (c codec[T]) encode(m *T) ([]byte, error) {
 		return nil, err
 	}
 	return encoded, c.check(encoded)
+}
+
+// size returns the length of an encoded message, which may be nil.
+func (c codec[T]) size(m *T) int {
+	if m == nil {
+		return 0
+	}
+	if sized, ok := c.messages.Wrap(m).(interface{ Size() int }); ok {
+		return sized.Size()
+	}
+	encoded, _ := c.messages.Append(nil, m) // encode reports the error
+	return len(encoded)
+}
+
+// encodePut returns a MapPut, into which it encodes a message of about a size directly. It refuses what decode would refuse.
+func (c codec[T]) encodePut(m *T, size int, ttl time.Duration) ([]byte, error) {
+	rest := shardedv1.MapPut{TTL: int64(ttl)}
+	head := append(make([]byte, 0, 1+wire.SizeBytes(size)+rest.Size()), messageTag, 0)
+	put, err := c.messages.Append(head, m)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.check(put[len(head):]); err != nil {
+		return nil, err
+	}
+	return rest.AppendTo(wire.EndLength(put, len(head))), nil
 }
 
 // check refuses what decode would refuse.

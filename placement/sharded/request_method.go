@@ -311,7 +311,7 @@ func (k *keyRequest) send(ctx context.Context, to *member, op *shardedv1.Operati
 		k.call.Operation = op
 		// The lineage identifies this member's quorum. The receiver refuses a request from another quorum.
 		k.call.Lineage = s.binding.groupLineage.Load()
-		return k.call.AppendTo(make([]byte, 0, k.call.Size()))
+		return k.encodeCall()
 	})
 	if err == nil {
 		err = k.response.Unmarshal(encoded)
@@ -320,6 +320,16 @@ func (k *keyRequest) send(ctx context.Context, to *member, op *shardedv1.Operati
 		return errorOf(k.response.Outcome)
 	}
 	return s.refusalOfCall(to, err)
+}
+
+// encodeCall returns the encoded call, and lets its request point into that. So a call that waits has the request only once.
+func (k *keyRequest) encodeCall() []byte {
+	encoded := make([]byte, 0, k.call.Size())
+	request := shardedv1.KeyCall{Request: k.call.Request}
+	k.call.Request = nil
+	encoded = request.AppendTo(k.call.AppendTo(encoded)) // encoded messages merge
+	k.call.Request = encoded[len(encoded)-len(request.Request):]
+	return encoded
 }
 
 // handleKeyCall serves a typed request that another member has forwarded.

@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"fmt"
 	"math"
 	"time"
 
@@ -33,13 +34,37 @@ func (sh *shard) noteApplied(op *operation, v keyindex.Version) {
 // remembered even if it finds the key.
 func (op *operation) creationID() uint64 { return ^op.id }
 
-// wasCreatedBy reports whether the present version of a key is from an earlier attempt of a creation. The caller holds sh.mu.
+// noteRenewal remembers that a key has got a new version without a write, by the retry of a request that changes nothing. The
+// caller holds sh.mu.
+func (sh *shard) noteRenewal(key string, last, next keyindex.Version) {
+	sh.appliedRequests.Add(renewalID(key, last.Time), next.Time, sh.s.node.Now())
+}
+
+// renewalID stands among the IDs of requests for the renewal of one version of a key, and so travels with them.
+func renewalID(key string, versionTime uint64) uint64 {
+	return wire.Key(fmt.Sprint(versionTime, " ", key))
+}
+
+// isLastWrite reports whether a key has only been renewed since it got a version. The caller holds sh.mu.
+func (sh *shard) isLastWrite(key string, versionTime uint64) bool {
+	present, times := sh.Get(key).Time, sh.appliedRequests.Times
+	for range len(times) { // wrong clocks could make a cycle
+		next, isRenewed := times[renewalID(key, versionTime)]
+		if versionTime == present || !isRenewed {
+			break
+		}
+		versionTime = next
+	}
+	return versionTime == present
+}
+
+// wasCreatedBy reports whether the present value of a key is from an earlier attempt of a creation. The caller holds sh.mu.
 func (sh *shard) wasCreatedBy(op *operation) bool {
 	if !op.isCreation || !op.mayHaveRun {
 		return false
 	}
 	versionTime, hasCreated := sh.appliedRequests.Times[op.creationID()]
-	return hasCreated && versionTime == sh.Get(op.key).Time
+	return hasCreated && sh.isLastWrite(op.key, versionTime)
 }
 
 // checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
@@ -68,8 +93,7 @@ func (sh *shard) checkRepetition(op *operation) error {
 	if !hasRun {
 		return nil
 	}
-	isLastWrite := versionTime == sh.Get(op.key).Time
-	if op.mayHaveRun && op.isIdempotent && isLastWrite {
+	if op.mayHaveRun && op.isIdempotent && sh.isLastWrite(op.key, versionTime) {
 		return nil
 	}
 	return &refusal{text: text, mayHaveChanged: true, isFinal: true}
