@@ -227,7 +227,7 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayShardsDegraded
-        expr: max by (job, kind) (hearsay_findings{kind=~"shard_below_copies|shard_clock_wrong|shard_disk_full|shard_disk_low|shard_replica_abandoned|shard_settings_differ|shard_store_failed|shard_store_foreign"}) > 0
+        expr: max by (job, kind) (hearsay_findings{kind=~"shard_below_copies|shard_clock_wrong|shard_disk_full|shard_disk_low|shard_disk_slow|shard_replica_abandoned|shard_settings_differ|shard_store_failed|shard_store_foreign"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

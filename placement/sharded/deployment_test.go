@@ -30,6 +30,8 @@ type simDisk struct {
 	loads int
 	// capacity is the number of loads after which the disk is full, or 0.
 	capacity int
+	// delay is added to the time of each commit.
+	delay time.Duration
 	// noteTime is added to the time of a commit for each of its notes.
 	noteTime time.Duration
 	// mostNotes is the size of the largest commit.
@@ -111,7 +113,7 @@ func (d batchDisk) Commit(b Batch) error {
 		sleep(d.node, d.epochDelay)
 	}
 	if b.Data != nil { // Start cannot wait
-		if sleep(d.node, commitTime+time.Duration(len(b.Notes))*d.noteTime); !d.node.Running() {
+		if sleep(d.node, commitTime+d.delay+time.Duration(len(b.Notes))*d.noteTime); !d.node.Running() {
 			return hearsay.ErrClosed
 		}
 	}

@@ -33,6 +33,7 @@ const (
 	kindNoUpkeep     = "shard_store_upkeep_failed"
 	kindNoRoutes     = "shard_routes_missing"
 	kindDiskLow      = "shard_disk_low"
+	kindDiskSlow     = "shard_disk_slow"
 	kindDiskFull     = "shard_disk_full"
 )
 
@@ -305,6 +306,11 @@ func (r *reporter) report(now time.Time) {
 		gauges["disk_room_bytes"] = float64(max(space.Room(), 0))
 	}
 	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
+	if s.disk.isBatched() {
+		pace := s.disk.paceSummary()
+		counters["commits"] = float64(pace.Commits)
+		counters["commit_seconds"] = pace.Total.Seconds()
+	}
 	if s.repairsValues() {
 		r.reportRepairs(counters, now)
 	}

@@ -1,10 +1,19 @@
 package sharded
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
 
-// A write needs all in-sync replicas, so one disk that is short of space (store_space.go) would stop all members. Such a member goes
-// on standby if the others can spare it. It withdraws from the placement, and its Store keeps working, so its shards move as in
-// a drain, and it keeps their data as parked replicas. It returns when its disk is sound, or too few others are left.
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// A write needs all in-sync replicas, so one disk that is short of space (store_space.go) would stop all members, and one that
+// is slow (disk.Pace) would set their pace. Such a member goes on standby if the others can spare it. It withdraws from the
+// placement, and its Store keeps working, so its shards move as in a drain, and it keeps their data as parked replicas. It returns
+// when its disk is sound, or too few others are left.
 //
 // Each member decides for itself, in Service.check. A wrong decision loses nothing, because only a leaseholder changes an
 // in-sync set, and never below its minimum (tenure_insync.go).
@@ -15,6 +24,7 @@ type diskTrouble uint8
 const (
 	noTrouble diskTrouble = iota
 	shortOfSpace
+	slowCommits
 )
 
 // standby is this member's part of a topology.
@@ -27,30 +37,49 @@ type standby struct {
 	sparedSince time.Time
 	// mayDropAt is the earliest time at which it drops its parked replicas again.
 	mayDropAt time.Time
+	// leftAt is when the latest standby began, and penalty the least time for which it lasts if the disk was slow.
+	leftAt  time.Time
+	penalty time.Duration
+	// recoveredAt is when the member has last returned because its disk was quick again, or zero.
+	recoveredAt time.Time
 }
 
-// dropInterval limits the copying that wrong estimates of a member's share can cause.
-const dropInterval = 10 * time.Minute
+const (
+	// dropInterval limits the copying that wrong estimates of a member's share can cause.
+	dropInterval = 10 * time.Minute
+	// A throttled disk is quick as soon as its load is gone. So the penalty doubles between these limits each time that the disk is
+	// slow again within maxPenalty.
+	minPenalty = 5 * time.Minute
+	maxPenalty = time.Hour
+)
 
 func (b *standby) isOut() bool { return b.cause != noTrouble }
 
-func (s *Service) diskTrouble() diskTrouble {
+func (s *Service) diskTrouble(b *standby) diskTrouble {
 	if s.space.isShort() {
 		return shortOfSpace
+	}
+	pace := s.disk.paceSummary()
+	// A member first gets its replicas, so that its readiness means the same on a slow disk.
+	if pace.Speed != disk.Slow || !s.startup.isOver.Load() {
+		return noTrouble
+	}
+	if pace.IsSlowNow || b.isOut() { // a disk that is recovering is no reason to leave
+		return slowCommits
 	}
 	return noTrouble
 }
 
 // reviewStandby begins or ends the standby of a new topology.
 func (s *Service) reviewStandby(top *topology) {
-	b, trouble := &top.standby, s.diskTrouble()
-	if b.isOut() && s.staysOnStandby(top, trouble) {
-		b.cause = trouble
-		s.considerDrop(top)
+	b, trouble := &top.standby, s.diskTrouble(&top.standby)
+	if b.isOut() {
+		s.continueStandby(top, trouble)
+	}
+	if b.isOut() {
 		return
 	}
-	b.cause = noTrouble
-	if trouble == noTrouble || !s.canBeSpared(top) {
+	if trouble == noTrouble || !s.canBeSpared(top, trouble) {
 		b.sparedSince = time.Time{}
 		b.isFull = trouble == shortOfSpace
 		return
@@ -59,9 +88,39 @@ func (s *Service) reviewStandby(top *topology) {
 		b.sparedSince = top.now
 	}
 	if top.now.Sub(b.sparedSince) >= b.delay(top.timing) {
+		b.begin(trouble, top.now)
+	}
+}
+
+func (b *standby) begin(cause diskTrouble, now time.Time) {
+	b.cause = cause
+	b.isFull = false
+	b.sparedSince = time.Time{}
+	b.leftAt = now
+	if !b.recoveredAt.IsZero() && now.Sub(b.recoveredAt) < maxPenalty {
+		b.penalty = min(max(2*b.penalty, minPenalty), maxPenalty)
+	} else {
+		b.penalty = 0
+	}
+}
+
+// continueStandby ends the standby if the others need the member, or its trouble is over.
+func (s *Service) continueStandby(top *topology, trouble diskTrouble) {
+	b, owners := &top.standby, top.otherOwners()
+	if b.cause == slowCommits { // beside members that are as slow, it delays nobody
+		owners = slices.DeleteFunc(owners, func(m *member) bool { return m.advert.Speed == shardedv1.DiskSpeedSlow })
+	}
+	switch {
+	case len(owners) < s.minWithoutStandby():
+		b.cause = noTrouble
+	case trouble != noTrouble:
 		b.cause = trouble
-		b.isFull = false
-		b.sparedSince = time.Time{}
+		s.considerDrop(top)
+	case b.cause == shortOfSpace:
+		b.cause = noTrouble
+	case top.now.Sub(b.leftAt) >= b.penalty:
+		b.cause = noTrouble
+		b.recoveredAt = top.now
 	}
 }
 
@@ -91,11 +150,12 @@ func (top *topology) otherOwners() (owners []*member) {
 
 // canBeSpared reports whether enough other members have sound disks. They must be half of all that store, so that a few
 // do not get the data of many.
-func (s *Service) canBeSpared(top *topology) bool {
+func (s *Service) canBeSpared(top *topology, trouble diskTrouble) bool {
 	owners := top.otherOwners()
 	sound, storing := 0, 1+len(owners)
 	for _, m := range owners {
-		if s.hasAmpleRoom(m, len(owners)) {
+		isQuickEnough := trouble != slowCommits || m.advert.Speed == shardedv1.DiskSpeedQuick
+		if isQuickEnough && s.hasAmpleRoom(m, len(owners)) {
 			sound++
 		}
 	}
@@ -120,8 +180,21 @@ func (s *Service) hasAmpleRoom(m *member, owners int) bool {
 	return m.advert.Space.Room > needed
 }
 
-func (s *Service) staysOnStandby(top *topology, trouble diskTrouble) bool {
-	return trouble != noTrouble && len(top.otherOwners()) >= s.minWithoutStandby()
+// slowDiskFinding returns the finding about the member's commits, or nil.
+func (s *Service) slowDiskFinding(top *topology) *hearsay.Finding {
+	pace, hasLeft := s.disk.paceSummary(), top.standby.cause == slowCommits
+	if pace.Speed != disk.Slow && !hasLeft {
+		return nil
+	}
+	effect := "writes wait for it"
+	if top.standby.isOut() {
+		effect = "the member has left its shards to the others"
+	}
+	return &hearsay.Finding{
+		Kind:    kindDiskSlow,
+		Problem: fmt.Sprintf("the disk of %s has delayed commits by %v, so %s", top.self, pace.Delay.Round(10*time.Millisecond), effect),
+		Remedy:  "check the disk for other load and for limits of its volume, or replace it",
+	}
 }
 
 // considerDrop drops the parked replicas once the service has shrunk so far that the member's share would fit. They get no

@@ -69,6 +69,7 @@ func TestAlertsFire(t *testing.T) {
 		{"another type", "HearsayShardsDegraded", lasting("shard_settings_differ")},
 		{"a disk that fills up", "HearsayShardsDegraded", lasting("shard_disk_low")},
 		{"a full disk", "HearsayShardsDegraded", lasting("shard_disk_full")},
+		{"a slow disk", "HearsayShardsDegraded", lasting("shard_disk_slow")},
 		{"a failed store", "HearsayShardsDegraded", lasting("shard_store_failed")},
 		{"a replica that returns after its loss", "HearsayShardsDegraded", lasting("shard_replica_abandoned")},
 		{"the wrong disk", "HearsayShardsDegraded", lasting("shard_store_foreign")},

@@ -38,8 +38,9 @@ type cluster struct {
 	stopLoad func()
 	// changedAt is when the last kill or start began, and slowest the longest recovery.
 	changedAt, slowest time.Duration
-	// hasFullSizeLogs is the setting for the next starts.
+	// hasFullSizeLogs and commitDelay are the settings for the next starts.
 	hasFullSizeLogs bool
+	commitDelay     time.Duration
 
 	mu      sync.Mutex
 	running map[string]*child
@@ -106,6 +107,7 @@ func (c *cluster) start(ids ...string) {
 		must(c.t, pair.Write(c.dir, true))
 		s := settings{ID: id, Transport: c.transport, Dir: filepath.Join(c.dir, id), Members: len(c.ids), Shards: len(c.keys)}
 		s.HasFullSizeLogs = c.hasFullSizeLogs
+		s.CommitDelay = c.commitDelay
 		for other := range c.running {
 			s.Seeds = append(s.Seeds, c.status(other).Address)
 		}

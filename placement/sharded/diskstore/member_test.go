@@ -52,6 +52,19 @@ type settings struct {
 	Members, Shards    int
 	// HasFullSizeLogs is false if the logs are tiny, so that kills also hit checkpoints.
 	HasFullSizeLogs bool
+	// CommitDelay is added to each commit, as by a slow sync.
+	CommitDelay time.Duration
+}
+
+// delayedStore has a slow disk.
+type delayedStore struct {
+	*Store
+	delay time.Duration
+}
+
+func (s delayedStore) Commit(b sharded.Batch) error {
+	time.Sleep(s.delay)
+	return s.Store.Commit(b)
 }
 
 // pipes connects the test and a member.
@@ -85,7 +98,8 @@ func (s settings) serve() error {
 	if _, err := quorum.Start(node, quorum.Config{Expect: s.Members}); err != nil {
 		return err
 	}
-	texts, err := sharded.StartMap[wire.StringValue](node, sharded.Config{Placement: placement.Config{Shards: s.Shards}}, store, appendWord)
+	config := sharded.Config{Placement: placement.Config{Shards: s.Shards}}
+	texts, err := sharded.StartMap[wire.StringValue](node, config, delayedStore{store, s.CommitDelay}, appendWord)
 	if err != nil {
 		return err
 	}

@@ -118,3 +118,18 @@ func TestSmallVolumeDoesNotStopAMap(t *testing.T) {
 		c.settle()
 	})
 }
+
+func TestSlowDiskIsNamedAndSpared(t *testing.T) {
+	testenv.Long(t)
+	c := newCluster(t, "udp", 3, 16)
+	c.start(c.ids[:2]...)
+	c.commitDelay = 300 * time.Millisecond
+	c.start(c.ids[2])
+	c.startLoad(50*time.Millisecond, func(client int, kind shardedtest.Kind, key string) {
+		_ = c.do(c.ids[client%len(c.ids)], kind, key) // the history has the error
+	})
+	c.awaitFinding(c.ids[2], "shard_disk_slow")
+	c.awaitFinding(c.ids[2], "has left its shards")
+	c.useAllShards()
+	c.judge()
+}

@@ -46,6 +46,7 @@ type Annex struct {
 	Space *DiskSpace
 	// Whether it has left its shards to the others because of its disk. It returns if they need it.
 	IsOnStandby bool
+	Speed       DiskSpeed
 
 	unknown wire.Unknown
 }
@@ -194,6 +195,14 @@ func (m *Annex) GetIsOnStandby() bool {
 	return false
 }
 
+// GetSpeed returns Speed, or the zero value if it is absent or m is nil.
+func (m *Annex) GetSpeed() DiskSpeed {
+	if m != nil {
+		return m.Speed
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Annex) String() string {
 	return wire.Text(m)
@@ -263,6 +272,9 @@ func (m *Annex) Size() int {
 	}
 	if m.IsOnStandby {
 		n += 3
+	}
+	if m.Speed != 0 {
+		n += 2 + wire.SizeVarint(uint64(m.Speed))
 	}
 	return n
 }
@@ -361,6 +373,13 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.IsOnStandby {
 		b = append(b, 0xc8, 0x02, 1)
+	}
+	if v := uint64(m.Speed); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xd0, 0x02, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xd0, 0x02), v)
+		}
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -652,6 +671,19 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsOnStandby = false
 	}
+	// speed
+	if i+2 < len(b) && b[i] == 0xd0 && b[i+1] == 0x02 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Speed = DiskSpeed(v)
+	} else {
+		m.Speed = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -816,6 +848,13 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsOnStandby = v != 0
+		case 0x150:
+			// speed
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Speed = DiskSpeed(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -890,6 +929,9 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.IsOnStandby != o.IsOnStandby {
 		return false
 	}
+	if m.Speed != o.Speed {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -928,6 +970,7 @@ func (m *Annex) CopyFrom(o *Annex) {
 	c.CannotStore = o.CannotStore
 	c.Space = o.Space.Clone()
 	c.IsOnStandby = o.IsOnStandby
+	c.Speed = o.Speed
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
