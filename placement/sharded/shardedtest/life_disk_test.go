@@ -9,7 +9,11 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	storedisk "github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 )
 
 // disk has what a store has made durable.
@@ -51,6 +55,8 @@ type diskFault struct {
 	onWrite func()
 	// hasFailed: a write has just failed.
 	hasFailed bool
+	// reserveTaken is the share of its reserve that the volume has lost, or 0 if it has room.
+	reserveTaken float64
 }
 
 // syncTime is the longest time of a write to a sound disk.
@@ -62,7 +68,11 @@ func newStore(p *program) sharded.Store {
 		return memoryStore(p.disk.data)
 	}
 	if p.l.isBatched {
-		return batchStore{plainStore{p}, maps.Clone(p.disk.data), map[string]bool{}}
+		store := batchStore{plainStore{p}, maps.Clone(p.disk.data), map[string]bool{}}
+		if p.l.isTroubled {
+			return &measuredStore{store, private.New[storedisk.Files](volume{p.host})}
+		}
+		return store
 	}
 	return plainStore{p}
 }
@@ -165,4 +175,43 @@ func (s batchStore) Commit(b sharded.Batch) error {
 			s.disk.notes.set(name, note)
 		}
 	})
+}
+
+// measuredStore is a batchStore that knows its space, as a store of package diskstore does.
+type measuredStore struct {
+	batchStore
+	private.Part[storedisk.Files]
+}
+
+// volume measures the disk of a host.
+type volume struct{ host *host }
+
+func (volume) SetUser(nodeapi.Host)            {}
+func (volume) SkippedUpkeep() (string, string) { return "", "" }
+
+func (v volume) Space() storedisk.Space {
+	space := storedisk.Space{Total: 1 << 30, Free: 1 << 29}
+	if taken := v.host.fault.reserveTaken; taken > 0 {
+		space.Free = int64(float64(space.Reserve()) * (1 - taken))
+	}
+	return space
+}
+
+// sharedDiskFaults often strike several disks at about the same time.
+var sharedDiskFaults = []stormFault{
+	{"slow disk", func(s *storm, h *host, d time.Duration) {
+		setFor(s, &h.fault.delay, draw.One(s.random, 600*time.Millisecond, 2*time.Second, 6*time.Second), d)
+	}},
+	{"filling disk", fillDisk},
+	{"disks that fill together", func(s *storm, _ *host, d time.Duration) {
+		for _, h := range s.servers() {
+			fillDisk(s, h, d)
+		}
+	}},
+}
+
+// fillDisk takes a volume into its reserve, a moment later. Beyond half of that, it takes no replicas either.
+func fillDisk(s *storm, h *host, d time.Duration) {
+	lag, taken := s.upTo(min(d/2, 4*time.Second)), draw.One(s.random, 0.01, 0.01, 0.4, 0.9)
+	s.after(lag, func() { setFor(s, &h.fault.reserveTaken, taken, d-lag) })
 }

@@ -369,7 +369,7 @@ func (r *rollout) beginFault(d time.Duration) {
 	}
 }
 
-var rolloutFaults = slices.Concat(stormFaultsOf(draw.Kinds[*host]()), []stormFault{
+var rolloutFaults = slices.Concat(stormFaultsOf(draw.Kinds[*host]()), sharedDiskFaults, []stormFault{
 	{"crash", func(_ *storm, h *host, d time.Duration) { h.crash(d) }},
 	{"crash", func(_ *storm, h *host, d time.Duration) { h.crash(d) }},
 	{"crash loop", func(s *storm, h *host, d time.Duration) {
