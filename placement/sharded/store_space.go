@@ -21,7 +21,7 @@ import (
 // writes than the least headroom can take. The reserve is spent in this order:
 //
 //	the first quarter    the writes that are on their way when a member gets short
-//	the second quarter   replicas that catch up, and the writes of leaseholders of release 0.6
+//	the second quarter   replicas that catch up
 //	the second half      deletions, and the other files of the member
 //
 // Only a Store of package diskstore has a measurement. No confirmed change depends on this file.
@@ -43,7 +43,7 @@ type spaceGuard struct {
 	isMeasuring atomic.Bool
 	// writing is the estimated size of the unconfirmed writes that this member has begun as a leaseholder.
 	writing atomic.Int64
-	// receiving is what the uncommitted entries of other leaseholders add.
+	// receiving is what the uncommitted entries for stale replicas add.
 	receiving atomic.Int64
 	// advertised is what the advert says, or nil. Only the loop uses it.
 	advertised *shardedv1.DiskSpace
@@ -58,7 +58,7 @@ type spaceState struct {
 // resumingRoom returns the room at which a member is no longer short. The store's logs make the room waver by less.
 func (m *spaceState) resumingRoom() int64 { return m.Reserve() / 8 }
 
-func (m *spaceState) headroom() int64 { return m.Room() + m.Reserve()/4 }
+func (m *spaceState) headroom() int64 { return min(m.Room()+m.Reserve()/4, m.MaxPending()) }
 
 // headroomReport is the SyncReply.Headroom of another member, and when it has arrived.
 type headroomReport struct {
@@ -154,7 +154,7 @@ func (t *tenure) beginWrite(op *operation) error {
 	}
 	member, headroom := t.leastHeadroom(own, top)
 	if t.fullMember(top) != "" { // checkGrowth decides. Writes that add nothing only pass through the logs
-		headroom = own.Reserve() / 4
+		headroom = own.MaxPending()
 	}
 	bytes := int64(len(op.key) + op.requestBytes + writeOverhead)
 	earlier := s.space.writing.Add(bytes) - bytes
@@ -248,11 +248,11 @@ func growthOf(e keyindex.Entry, size int) int {
 	return size - e.Size
 }
 
-// beginReceiving returns an error if the entries of a leaseholder may take the second half of the reserve. Otherwise it counts the bytes
-// that they add, until endReceiving.
+// beginReceiving returns an error if the entries for a stale replica may take the second half of the reserve. Otherwise it counts the
+// bytes that they add, until endReceiving. An in-sync replica refuses nothing, because the deletions of its shard would wait too.
 func (g *spaceGuard) beginReceiving(message *shardedv1.Sync) (growth int64, err error) {
 	m := g.latest.Load()
-	if m == nil || len(message.Entries) == 0 || message.Shard >= uint32(len(g.s.all)) {
+	if m == nil || !message.IsCatchingUp || message.Shard >= uint32(len(g.s.all)) {
 		return 0, nil
 	}
 	growth = g.s.all[message.Shard].growthBy(message.Entries)

@@ -140,6 +140,7 @@ func (t *tenure) finishBatch(f *follower, b *batch) {
 		b.Scope = f.scope
 		b.Overwrites = f.getsEntries() && !f.isCurrent
 	}
+	b.IsCatchingUp = f.role == roleFilling && !f.isCurrent
 	t.addLostValues(f, b)
 	// An in-sync replica can lack a key only for a change that is not confirmed.
 	hasAllKeys := f.isCurrent || len(f.unsentKeys.keys)+len(b.problems) == 0

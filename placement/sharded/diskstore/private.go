@@ -3,6 +3,7 @@ package diskstore
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
@@ -17,13 +18,23 @@ type realFiles struct {
 	store *Store
 	// engine is the store's storage. Unlike that field, it can be read without Store.mu, which may wait for the disk.
 	engine *engine
+	// isSimulated is true once a simulated process has used the store.
+	isSimulated atomic.Bool
 }
 
-func (f realFiles) SetUser(process nodeapi.Host) { simulatedUsers.set(f.store, process) }
+func (f *realFiles) SetUser(process nodeapi.Host) {
+	f.isSimulated.Store(true)
+	simulatedUsers.set(f.store, process)
+}
 
-func (f realFiles) Space() disk.Space { return f.engine.space() }
+func (f *realFiles) Space() disk.Space {
+	if f.isSimulated.Load() { // a simulation must repeat, whatever else is on the real disk
+		return disk.Space{}
+	}
+	return f.engine.space()
+}
 
-func (f realFiles) SkippedUpkeep() (problem, remedy string) {
+func (f *realFiles) SkippedUpkeep() (problem, remedy string) {
 	err := f.engine.checkpoint.compactionProblem()
 	if err == nil {
 		return "", ""

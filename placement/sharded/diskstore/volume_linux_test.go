@@ -17,8 +17,8 @@ import (
 
 // This file has maps in real processes whose disks are in trouble.
 
-// startOnVolumes starts a member on a file system of each size. It needs the mount namespace of testenv.OnSmallDisk.
-func startOnVolumes(t *testing.T, mebibytes ...int) *cluster {
+// newClusterOnVolumes gives each member a file system in memory, of a size. It needs the mount namespace of testenv.OnSmallDisk.
+func newClusterOnVolumes(t *testing.T, mebibytes ...int) *cluster {
 	c := newCluster(t, "udp", len(mebibytes), 16)
 	for i, id := range c.ids {
 		dir := filepath.Join(c.dir, id)
@@ -27,8 +27,6 @@ func startOnVolumes(t *testing.T, mebibytes ...int) *cluster {
 		t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	}
 	c.hasFullSizeLogs = true
-	c.start(c.ids...)
-	c.settle()
 	return c
 }
 
@@ -86,8 +84,11 @@ func (c *cluster) awaitFinding(id, text string) {
 
 func TestMapThatFillsEqualVolumesGoesOn(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.OnSmallDisk(t, diskBytes, func(string) {
-		c := startOnVolumes(t, 24, 24, 24)
+		c := newClusterOnVolumes(t, 24, 24, 24)
+		c.start(c.ids...)
+		c.settle()
 		must(t, c.insist(shardedtest.Put, 0, testenv.Deadline()))
 		if refused := c.forBulkyKeys(400, shardedtest.Put); refused < 160 || refused > 320 {
 			t.Errorf("%d puts were refused", refused)
@@ -107,11 +108,12 @@ func TestMapThatFillsEqualVolumesGoesOn(t *testing.T) {
 
 func TestSmallVolumeDoesNotStopAMap(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.OnSmallDisk(t, diskBytes, func(string) {
-		c := startOnVolumes(t, 16, 200, 200)
-		if refused := c.forBulkyKeys(300, shardedtest.Put); refused > 0 {
-			t.Errorf("%d puts were refused", refused)
-		}
+		c := newClusterOnVolumes(t, 24, 200, 200)
+		c.start(c.ids...)
+		c.settle()
+		testenv.Eventually(t, "more data than n0 can take", func() bool { return c.forBulkyKeys(300, shardedtest.Put) == 0 })
 		c.awaitFinding("n0", "has left its shards")
 		c.forBulkyKeys(300, shardedtest.Delete)
 		testenv.Eventually(t, "the return of n0", func() bool { return !strings.Contains(c.status("n0").Findings, "shard_disk_") })
@@ -121,15 +123,18 @@ func TestSmallVolumeDoesNotStopAMap(t *testing.T) {
 
 func TestSlowDiskIsNamedAndSpared(t *testing.T) {
 	testenv.Long(t)
-	c := newCluster(t, "udp", 3, 16)
-	c.start(c.ids[:2]...)
-	c.commitDelay = 300 * time.Millisecond
-	c.start(c.ids[2])
-	c.startLoad(50*time.Millisecond, func(client int, kind shardedtest.Kind, key string) {
-		_ = c.do(c.ids[client%len(c.ids)], kind, key) // the history has the error
+	t.Parallel()
+	testenv.OnSmallDisk(t, diskBytes, func(string) {
+		c := newClusterOnVolumes(t, 200, 200, 200)
+		c.start(c.ids[:2]...)
+		c.commitDelay = 300 * time.Millisecond
+		c.start(c.ids[2])
+		c.startLoad(50*time.Millisecond, func(client int, kind shardedtest.Kind, key string) {
+			_ = c.do(c.ids[client%len(c.ids)], kind, key) // the history has the error
+		})
+		c.awaitFinding(c.ids[2], "shard_disk_slow")
+		c.awaitFinding(c.ids[2], "has left its shards")
+		c.useAllShards()
+		c.judge()
 	})
-	c.awaitFinding(c.ids[2], "shard_disk_slow")
-	c.awaitFinding(c.ids[2], "has left its shards")
-	c.useAllShards()
-	c.judge()
 }

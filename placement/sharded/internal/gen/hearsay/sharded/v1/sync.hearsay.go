@@ -62,6 +62,8 @@ type Sync struct {
 	// With overwrites or is_dismissal: the holder's Epoch.origin, or 0 if the copy has nothing worth keeping. A copy from before it
 	// refuses the message, unless it belongs to a cache.
 	Origin uint64
+	// Whether the copy is stale, and no change waits for it. A member that is short of space may then refuse the entries.
+	IsCatchingUp bool
 
 	unknown wire.Unknown
 }
@@ -266,6 +268,14 @@ func (m *Sync) GetOrigin() uint64 {
 	return 0
 }
 
+// GetIsCatchingUp returns IsCatchingUp, or the zero value if it is absent or m is nil.
+func (m *Sync) GetIsCatchingUp() bool {
+	if m != nil {
+		return m.IsCatchingUp
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Sync) String() string {
 	return wire.Text(m)
@@ -356,6 +366,9 @@ func (m *Sync) Size() int {
 	}
 	if m.Origin != 0 {
 		n += 2 + wire.SizeVarint(m.Origin)
+	}
+	if m.IsCatchingUp {
+		n += 3
 	}
 	return n
 }
@@ -505,6 +518,9 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0xe0, 0x03), v)
 		}
+	}
+	if m.IsCatchingUp {
+		b = append(b, 0xb0, 0x04, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -916,6 +932,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Origin = 0
 	}
+	// is_catching_up
+	if i+2 < len(b) && b[i] == 0xb0 && b[i+1] == 0x04 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsCatchingUp = v != 0
+	} else {
+		m.IsCatchingUp = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -1159,6 +1188,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Origin = v
+		case 0x230:
+			// is_catching_up
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsCatchingUp = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -1269,6 +1305,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.Origin != o.Origin {
 		return false
 	}
+	if m.IsCatchingUp != o.IsCatchingUp {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -1323,6 +1362,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 		c.Lost[i].CopyFrom(&o.Lost[i])
 	}
 	c.Origin = o.Origin
+	c.IsCatchingUp = o.IsCatchingUp
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
