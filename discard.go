@@ -20,13 +20,15 @@ import (
 //     no running member has started;
 //   - the cluster state, which each of the members must have handed over in its Leave.
 //
-// It keeps waiting while one of the members is seen running or is unknown, and while any running member does not answer. If ctx
-// ends first, the error matches its cause, and says what is missing.
+// A running member must also have seen that each of the members was in this quorum, or in none. It keeps waiting while one of them
+// is seen running, and while any running member does not answer. If ctx ends first, the error matches its cause, and says what is
+// missing.
 //
 // Members with a quorum, sharded data or cluster state remember the last 256 that have stopped or restarted. They cannot know of a
 // run behind a partition: if you start a member again, let it reach them before you stop it.
 //
-// abandoned names data whose loss is accepted: "placement/NAME" for a map or sharded service, and "cluster-state".
+// abandoned names data whose loss is accepted: "placement/NAME" for a map or sharded service, "cluster-state", and "volume/ID"
+// for all that the cluster does not know on the volume of one member.
 func WaitSafeToDiscard(ctx context.Context, node AnyNode, members []string, abandoned ...string) error {
 	machine := nodecore.Of(node)
 	if machine == nil {

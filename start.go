@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
+	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/eventlog"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodefiles"
@@ -221,6 +222,7 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 	n.core.AdvertiseStoredGroup(n.cfg.DataDir, nil)
+	discard.Serve(n.core)
 	if err := n.seeds.Begin(ctx); err != nil {
 		return err
 	}

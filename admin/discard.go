@@ -41,9 +41,9 @@ func (r *discardRequest) check(self string) error {
 		return newError(CodeBadRequest, "%q is the member that is being asked, and it still runs: stop it, and ask a member that stays", self)
 	}
 	for _, name := range r.Abandon {
-		if name != discard.ClusterStateName && !discard.IsPlacement(name) {
-			return newError(CodeBadRequest, "%.70q names no data to abandon: give %sNAME for a map or sharded service, or %s",
-				name, discard.PlacementPrefix, discard.ClusterStateName)
+		if name != discard.ClusterStateName && !discard.IsPlacement(name) && !strings.HasPrefix(name, discard.VolumePrefix) {
+			return newError(CodeBadRequest, "%.70q names no data to abandon: give %sNAME for a map or sharded service, %sID, or %s",
+				name, discard.PlacementPrefix, discard.VolumePrefix, discard.ClusterStateName)
 		}
 	}
 	if r.Timeout < 0 {

@@ -268,7 +268,7 @@ paths:
               required: [members]
               properties:
                 members: {$ref: "#/components/schemas/Texts", description: "The node IDs of 1 to 1,000 members, without the one that is asked."}
-                abandon: {$ref: "#/components/schemas/Texts", description: "The data whose loss is accepted: placement/NAME for a map or sharded service, or cluster-state. Where an error says to add -abandon NAME, add NAME here."}
+                abandon: {$ref: "#/components/schemas/Texts", description: "The data whose loss is accepted: placement/NAME for a map or sharded service, cluster-state, or volume/ID for what the cluster does not know on one volume. Where an error says to add -abandon NAME, add NAME here."}
                 timeout: {$ref: "#/components/schemas/Duration", description: The default is 1m.}
             example: {members: [n1, n2], timeout: 5m}
       responses:

@@ -32,8 +32,9 @@ type advertIndex struct {
 	byMember map[string]*peer
 	// storedGroups maps members to the ID of the group in their data directory, if they are dead or have not called Start.
 	storedGroups map[string]uint64
-	// lastLineageByMember has the last lineage of each member that has run while the cluster had several groups, also after it has gone.
-	lastLineageByMember map[string]uint64
+	// unread has the running and dead members without an advert whose state may not have arrived. Group.readAdverts removes the
+	// others, as long as this member has no group.
+	unread map[string]bool
 
 	// candidates has the members that offer to vote, sorted by node ID. index derives it and all further fields from
 	// byMember.
@@ -85,6 +86,22 @@ func (s *knownGroup) isEmptyTrial() bool {
 	return s.charter.Expect == 1 && s.charter.FoundedAt != 0 && !s.hasData
 }
 
+// readAdverts brings the index up to date.
+func (g *Group) readAdverts() {
+	a := &g.adverts
+	a.update(g.node.View())
+	if g.hasGroup() || len(a.unread) == 0 {
+		return
+	}
+	lacking := g.runtime.Host.LackingState(slices.Collect(maps.Keys(a.unread)))
+	// State that has arrived since the update is in the journal, and must be read before its member stops counting.
+	clear(a.unread)
+	for _, id := range lacking {
+		a.unread[id] = true
+	}
+	a.update(g.node.View())
+}
+
 // update reads the members that have changed.
 func (a *advertIndex) update(view *hearsay.View) {
 	hasChanged := false
@@ -113,16 +130,20 @@ func (a *advertIndex) update(view *hearsay.View) {
 	}
 }
 
-// noteStored updates storedGroups for one member. A dead member's group counts, because the member may only be out of reach.
+// noteStored updates storedGroups and unread for one member. A dead member counts, because it may only be out of reach.
 func (a *advertIndex) noteStored(id string, status hearsay.Status, state *quorumv1.Advert) {
 	if status == hearsay.StatusDead {
 		state, _ = a.states.Of(id)
 	} else {
 		delete(a.storedGroups, id)
 	}
+	delete(a.unread, id)
 	var group uint64
 	switch {
-	case state == nil: // nothing is known about the member
+	case state.GetPresence() == nil && state.GetStoredGroup() == 0:
+		if status.Live() || status == hearsay.StatusDead {
+			a.unread[id] = true
+		}
 	case state.Presence == nil: // it has not called Start
 		group = state.StoredGroup
 	case status == hearsay.StatusDead && state.Presence.IsPersistent:
@@ -133,12 +154,8 @@ func (a *advertIndex) noteStored(id string, status hearsay.Status, state *quorum
 	}
 }
 
-// membersWithStoredGroup returns the sorted members whose stored group keeps the candidates from founding one.
+// membersWithStoredGroup returns the sorted members that have a stored group which has not ended.
 func (a *advertIndex) membersWithStoredGroup() (members []string) {
-	// OverridesStored means that an operator has called Recover to allow a new group anyway.
-	if slices.ContainsFunc(a.candidates, func(p *peer) bool { return p.OverridesStored }) {
-		return nil
-	}
 	for member, group := range a.storedGroups {
 		if !a.endedGroups[group] {
 			members = append(members, member)
@@ -146,6 +163,17 @@ func (a *advertIndex) membersWithStoredGroup() (members []string) {
 	}
 	slices.Sort(members)
 	return members
+}
+
+// mayHaveAbsentGroup reports whether a member has a stored group, or may have a group in the state that has not arrived. Either keeps
+// the candidates from founding one.
+func (a *advertIndex) mayHaveAbsentGroup() bool {
+	return !a.isOverridden() && (len(a.unread) > 0 || len(a.membersWithStoredGroup()) > 0)
+}
+
+// isOverridden reports whether an operator has called Recover to allow a new group anyway.
+func (a *advertIndex) isOverridden() bool {
+	return slices.ContainsFunc(a.candidates, func(p *peer) bool { return p.OverridesStored })
 }
 
 // index recomputes the fields that follow from byMember.
@@ -191,19 +219,6 @@ func (a *advertIndex) index() {
 		}
 	}
 	slices.SortStableFunc(a.groups, func(x, y *knownGroup) int { return cmp.Compare(x.charter.FoundedAt, y.charter.FoundedAt) })
-	a.noteLineages()
-}
-
-func (a *advertIndex) noteLineages() {
-	for _, s := range a.groups {
-		for _, id := range s.members {
-			if len(a.groups) > 1 {
-				a.lastLineageByMember[id] = s.charter.Lineage
-			} else {
-				delete(a.lastLineageByMember, id)
-			}
-		}
-	}
 }
 
 // group returns the group with an ID, or nil.

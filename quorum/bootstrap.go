@@ -18,7 +18,8 @@ import (
 //   - A member joins any group that a running member belongs to, even a group without a Raft leader. Its voters may be
 //     working behind a partition, so no timeout may replace it.
 //   - Candidates found a group only if they know of none. A stored group counts too: one in the data directory of a
-//     member that is dead, or has not called Start yet.
+//     member that is dead, or has not called Start yet. And they wait for the state of each member that they have heard of,
+//     even a dead one, because it could name a group.
 //   - The first few candidates by name, the signers, each publish a hash of the candidates that they see. When there are
 //     Config.Expect candidates and the hashes agree, the very first candidate founds the group.
 //
@@ -127,7 +128,8 @@ func (g *Group) tryFounding() {
 	adverts, f := &g.adverts, &g.founding
 	hash := uint64(0)
 	isJoinedCandidate := g.offersVote() && g.node.Joined()
-	if isJoinedCandidate && g.hasAllCandidates() && len(adverts.membersWithStoredGroup()) == 0 {
+	isFree := adverts.isOverridden() || len(adverts.membersWithStoredGroup()) == 0
+	if isJoinedCandidate && g.hasAllCandidates() && isFree {
 		for _, p := range adverts.candidates {
 			hash += p.Replica
 		}
@@ -139,6 +141,10 @@ func (g *Group) tryFounding() {
 	}
 	// Wait until candidates have stopped arriving, or each arrival would make all signers publish again.
 	if hash == 0 || !g.hasStableCandidates(g.interval+g.spreadTime()) {
+		return
+	}
+	// The state of each new member is missing for a moment, so that does not restart the time.
+	if adverts.mayHaveAbsentGroup() {
 		return
 	}
 	signers := adverts.candidates[:min(len(adverts.candidates), maxSigners)]
@@ -173,9 +179,9 @@ func (g *Group) hasAllCandidates() bool {
 	return len(g.adverts.candidates) >= max(g.adverts.expect(), g.config.Expect)
 }
 
-// isBlocked reports whether only the stored groups of other members prevent a founding.
+// isBlocked reports whether only the groups that other members have, or may have, prevent a founding.
 func (g *Group) isBlocked() bool {
-	return !g.hasGroup() && g.hasAllCandidates() && len(g.adverts.membersWithStoredGroup()) > 0
+	return !g.hasGroup() && g.hasAllCandidates() && g.adverts.mayHaveAbsentGroup()
 }
 
 // medianTime returns the median of the times at which the signers signed, in Unix milliseconds. If two groups meet,

@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -161,7 +162,7 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 		return nil
 	case g.disk.otherNodeLog != nil:
 		return g.otherNodeFileFinding(findingLost)
-	case !g.hasGroup() && len(g.adverts.membersWithStoredGroup()) > 0:
+	case !g.hasGroup() && g.adverts.mayHaveAbsentGroup():
 		return g.blockedFounding()
 	case isForming && len(candidates) == 0:
 		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks",
@@ -212,6 +213,9 @@ func (g *Group) restartedWithNewLog(missing []quorumv1.Voter) (found []quorumv1.
 // blockedFounding explains that no group is founded, because absent members have one in their data directories.
 func (g *Group) blockedFounding() *hearsay.Finding {
 	members := g.adverts.membersWithStoredGroup()
+	if len(members) == 0 {
+		return g.unreadMembers()
+	}
 	if expired := g.withExpiredCertificate(members); len(expired) > 0 {
 		return g.expiredCertificateFinding(findingForming, "does not reach the members that have a quorum in their data directories", expired)
 	}
@@ -222,6 +226,14 @@ func (g *Group) blockedFounding() *hearsay.Finding {
 	return g.finding(findingForming,
 		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+
 			list(members), remedy)
+}
+
+// unreadMembers explains that no group is founded, because the state of some members has not arrived.
+func (g *Group) unreadMembers() *hearsay.Finding {
+	members := slices.Sorted(maps.Keys(g.adverts.unread))
+	return g.finding(findingForming,
+		"no new quorum is founded, because these members may belong to one, and their state has not arrived: "+list(members),
+		"start them, or repair the network; only for each that is gone for good, run: hearsay forget "+notation.ShellWord(members[0]))
 }
 
 // noLeader explains an outage in which most voters seem to be present.

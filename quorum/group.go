@@ -139,7 +139,7 @@ func start(node hearsay.AnyNode, config Config, interval time.Duration) (*Group,
 	g.handle = locks.NewHandle(service{g})
 	g.adverts = advertIndex{
 		self: node.ID(), version: protocolVersion, states: states,
-		byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, lastLineageByMember: map[string]uint64{},
+		byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, unread: map[string]bool{},
 	}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo
@@ -220,7 +220,7 @@ func (g *Group) step() {
 // tick does the periodic work: it reads what the members have published, and checks the conditions that no input reports.
 func (g *Group) tick() {
 	g.tickedAt = g.now.monotonic
-	g.adverts.update(g.node.View())
+	g.readAdverts()
 	g.findGroup()
 	if !g.standsAside() {
 		g.updateIdentity()

@@ -262,3 +262,16 @@ func TestConflictKeepsTheOlderGroup(t *testing.T) {
 		}
 	})
 }
+
+// Most members of a large group do not publish their charter.
+func TestVolumeOfACrashedMemberOfALargeGroupMayGo(t *testing.T) {
+	testenv.Slow(t)
+	w := readyWorld(t, setup{nodes: largeGroup + 2, seed: testenv.Seed(1)})
+	all := w.running()
+	silent := all[slices.IndexFunc(all, func(p *process) bool { return p.adverts.published.Charter == nil })].node
+	silent.Crash()
+	n := w.leader().node
+	w.must(w.on(n, func(context.Context) error {
+		return hearsay.WaitSafeToDiscard(n.Context(50*time.Second), n, []string{silent.ID()})
+	}))
+}

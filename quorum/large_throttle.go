@@ -3,6 +3,8 @@ package quorum
 import (
 	"cmp"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 )
 
 // All members renew their sessions with one Raft leader, and each change of a member's published state is gossiped to
@@ -13,7 +15,7 @@ import (
 
 const (
 	// largeGroup is the number of members above which a group is large.
-	largeGroup = 32
+	largeGroup = unlinked.LargeQuorum
 	// requestsPerInterval is the intended number of renewals per probe interval from all members without a lease
 	// together.
 	requestsPerInterval = 32

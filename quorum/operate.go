@@ -65,7 +65,7 @@ func (l *leader) remove(member string) {
 // intervals, with greater tokens. Recover does not wait for that. It refuses while a leader is reachable, or could still be elected.
 // Locks that have had a [LeadOptions.TTL] wait for 1.25 times the longest TTL of which a member of the successor has heard.
 //
-// Candidates do not found a group while another member has one in its data directory. In that case, Recover lets them found an
+// Candidates do not found a group while another member may have one in its data directory. In that case, Recover lets them found an
 // unrelated group, which has none of the sharded data of the stored one.
 func (g *Group) Recover(ctx context.Context) error {
 	if g.overrideStored() {

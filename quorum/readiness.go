@@ -26,7 +26,7 @@ const electionIntervals = 10
 // withFreshAdverts calls f under mu, after reading what the members have published since the last tick.
 func (g *Group) withFreshAdverts(f func()) {
 	g.do(func() {
-		g.adverts.update(g.node.View())
+		g.readAdverts()
 		g.noteGossip(g.adverts.group(g.id()))
 		f()
 	})
@@ -89,10 +89,10 @@ func (g *Group) obstacleToJoining() string {
 }
 
 // knowsGroupOnDisk reports whether most voters of this member's group keep their votes on disk. Without a group, it reports whether
-// another member has one in its data directory.
+// another member may have one in its data directory.
 func (g *Group) knowsGroupOnDisk() bool {
 	if !g.hasGroup() {
-		return len(g.adverts.membersWithStoredGroup()) > 0
+		return g.adverts.mayHaveAbsentGroup()
 	}
 	persistent := slices.DeleteFunc(slices.Clone(g.session.voters), func(v quorumv1.Voter) bool { return !v.IsPersistent })
 	return 2*len(persistent) > len(g.session.voters)

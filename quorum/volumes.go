@@ -24,7 +24,10 @@ func (g *Group) answerAboutVolumes(members []string, answer *discardv1.Answer) {
 	vote := new(discardv1.Vote)
 	answer.Vote = vote
 	g.withFreshAdverts(func() {
-		vote.Objection = g.findOtherGroup(members)
+		vote.Lineage = g.log.Identity.Charter.GetLineage()
+		if len(g.adverts.groups) > 1 {
+			vote.Objection = "the cluster has more than one quorum; to see them, run: hearsay doctor"
+		}
 		r := g.replica
 		if r == nil || !r.isVoter(r.id) {
 			return
@@ -43,20 +46,6 @@ func (g *Group) answerAboutVolumes(members []string, answer *discardv1.Answer) {
 			answer.Shards = append(answer.Shards, l.shardsOn(members)...)
 		}
 	})
-}
-
-// findOtherGroup returns an objection if the volumes may belong to a group about which this one knows nothing, or "".
-func (g *Group) findOtherGroup(members []string) string {
-	if len(g.adverts.groups) > 1 {
-		return "the cluster has more than one quorum; to see them, run: hearsay doctor"
-	}
-	own := g.log.Identity.Charter
-	for _, id := range members {
-		if lineage := g.adverts.lastLineageByMember[id]; lineage != 0 && own != nil && lineage != own.Lineage {
-			return fmt.Sprintf("%s was in another quorum, so this one has none of its data: start it again, and run: hearsay doctor", id)
-		}
-	}
-	return ""
 }
 
 // hasSettledVoters reports whether no change of voters is under way, and the file shows that the last one has ended.

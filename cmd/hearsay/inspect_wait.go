@@ -80,7 +80,7 @@ Exit codes:
 	c.Flags().StringArrayVar(&w.discarded, "safe-to-discard", nil,
 		"wait until the cluster does not need the volume of the stopped member with this node `ID` (repeatable)")
 	c.Flags().StringArrayVar(&w.abandoned, "abandon", nil,
-		"with -safe-to-discard, accept the loss of the data with this `name`: placement/NAME or cluster-state (repeatable)")
+		"with -safe-to-discard, accept the loss of the data with this `name`: placement/NAME, cluster-state or volume/ID (repeatable)")
 	return c
 }
 

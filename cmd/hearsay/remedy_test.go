@@ -110,6 +110,20 @@ var remedies = map[string][]func(*ward){
 		pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays"),
 		pastedBy("cmd/hearsay/quorum_test.go", "TestStoredGroupIsGivenUpAsItsFindingSays"),
 	},
+	"quorum/findings.go forget": {func(w *ward) {
+		w.startUDP(3)
+		w.must(w.nodes[3].SetHealth(gossip.HealthHealthy))
+		w.pass(5 * time.Second)
+		_ = w.nodes[3].Close()
+		w.pass(30 * time.Second)
+		_, err := quorum.Start(w.start(4, w.udp(4)), quorum.Config{Expect: 1})
+		w.must(err)
+		w.pass(30 * time.Second)
+		_, text := w.doctor(4)
+		_, text, _ = strings.Cut(text, "their state has not arrived")
+		w.paste(text, "forget", 4)
+		w.host.awaitQuorum(w.T, w.admins[4])
+	}},
 	"placement/guard.go forget": {func(w *ward) {
 		w.startUDP(3)
 		old, err := gossip.Attach(w.nodes[3], hearsayv1.NewPlacementStateReplica())

@@ -3,6 +3,7 @@ package sharded
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
@@ -290,6 +292,88 @@ func TestVolumeOfAnUnknownMemberIsKept(t *testing.T) {
 	r.expectError(err, "no running member knows of n22")
 	r.in(n, func() { err = hearsay.WaitSafeToDiscard(context.Background(), n, nil) })
 	r.expectError(err, "0 members are named")
+}
+
+// The link fails when the new members have the list of members, but not their state.
+func TestNewMembersFoundNoQuorumWhileStateIsMissing(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	green := []*sim.Node{r.Add("p0"), r.Add("p1"), r.Add("p2")}
+	for _, n := range green {
+		for _, old := range r.hosts {
+			r.SetLink(old, n, sim.Link{Latency: 30 * time.Millisecond})
+			r.SetLink(n, old, sim.Link{Latency: 30 * time.Millisecond})
+		}
+	}
+	r.run(4 * 30 * time.Millisecond) // the list takes three trips, and the state two more
+	r.Split(green)
+	r.run(time.Minute)
+	for _, n := range green {
+		r.expectError(hearsay.Ready(n), "the member is new")
+	}
+	findings, _ := green[0].Findings()
+	r.expectError(fmt.Errorf("%v", findings), "their state has not arrived: n0, n1, n2", "hearsay forget n0")
+	r.expectError(r.ask(green[0], promptly, r.hosts), "keep the volumes")
+
+	r.Heal()
+	r.allReady(green...)
+	r.check(r.stopWithin(gracePeriod, r.hosts...))
+	r.check(r.ask(green[0], promptly, r.hosts))
+	r.expectKeys(green[0])
+}
+
+func TestVolumeOfAnotherQuorumIsKeptAfterRestarts(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	green := []*sim.Node{r.Add("p0"), r.Add("p1"), r.Add("p2")}
+	r.Split(green)
+	private.Of(r.Cluster).SetSeedNodes([]int{0, 1, 2, 3, 4, 5})
+	forAll(green, (*sim.Node).Restart)
+	r.allReady(green...)
+	r.Heal()
+	r.check(r.Until(func() bool { return r.Agreed() }, 5*time.Minute))
+	r.run(promptly)
+	_ = r.stopWithin(gracePeriod+time.Second, r.hosts...) // an orchestrator may not see the result
+	private.Of(r.Cluster).SetSeedNodes([]int{3, 4, 5})
+	for _, n := range green {
+		r.expectError(r.ask(n, promptly, r.hosts), "n0 was in another quorum", "-abandon volume/n0")
+		r.check(r.stopWithin(promptly, n))
+		n.Start()
+		r.allReady(n)
+	}
+	r.expectError(r.ask(green[0], promptly, r.hosts), "n0 was in another quorum")
+	forAll(green, (*sim.Node).Restart)
+	r.run(2 * promptly)
+	r.expectError(r.ask(green[0], promptly, r.hosts, "volume/n0"), "n1 was in another quorum")
+	r.check(r.ask(green[0], promptly, r.hosts, "volume/n0", "volume/n1", "volume/n2"))
+}
+
+func TestVolumeOfACrashedMemberMayGoAfterRestarts(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 4, batched)
+	r.hosts[3].Crash()
+	r.run(time.Minute)
+	forAll(r.hosts[:3], (*sim.Node).Restart)
+	r.run(2 * promptly)
+	r.check(r.ask(r.hosts[0], promptly, r.hosts[3:]))
+}
+
+// Nobody passes on the state of a member that has stopped.
+func TestVolumeIsKeptIfNoSurvivorHasSeenItsState(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, plain)
+	r.delay = time.Hour
+	worker := r.join("worker")[0]
+	r.run(2 * time.Minute)
+	r.check(r.stopWithin(promptly, r.hosts...))
+	private.Of(r.Cluster).SetSeedNodes([]int{worker.Index()})
+	r.delay = 0
+	green := r.addReady("p0", "p1", "p2")
+	r.expectError(r.ask(green[0], promptly, r.hosts), "n0 was in another quorum") // only the worker knows that
+	worker.Crash()
+	r.run(time.Minute)
+	r.expectError(r.ask(green[0], promptly, r.hosts), "no running member ", "-abandon volume/n")
+	r.check(r.ask(green[0], promptly, []*sim.Node{worker}))
 }
 
 func TestMapThatNoSurvivorHasStartedKeepsItsVolumes(t *testing.T) {

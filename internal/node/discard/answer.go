@@ -2,6 +2,7 @@ package discard
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -23,22 +24,29 @@ type responder struct {
 
 	mu    sync.Mutex
 	parts []*Part
+	// hasHadPart is true from the first AddPart on.
+	hasHadPart bool
+}
+
+// Serve makes a node answer. Even without a part, it may be the only one to have seen the adverts of a member that has stopped.
+func Serve(m *nodecore.Machine) {
+	r := nodeapi.Register(m, &responder{witness: witness{machine: m}})
+	_ = m.HandleCalls(methods.Signature{Name: Method}, r.handle) // it fails on an observer, and after the end of the node
 }
 
 // AddPart makes a node answer with a part, until remove is called.
 func AddPart(host nodeapi.Host, node nodeapi.Scheduler, part Part) (remove func()) {
-	m, hasMachine := host.(*nodecore.Machine)
-	if !hasMachine {
+	r := nodeapi.Library[*responder](host)
+	if r == nil { // the node is a mock
 		return func() {}
 	}
-	first := &responder{witness: witness{machine: m}}
-	r := nodeapi.Register(m, first)
 	r.mu.Lock()
 	r.parts = append(r.parts, &part)
+	isFirst := !r.hasHadPart
+	r.hasHadPart = true
 	r.mu.Unlock()
-	if r == first {
+	if isFirst {
 		r.witness.start(node)
-		_ = m.HandleCalls(methods.Signature{Name: Method}, r.handle) // it fails on an observer, and after the end of the node
 	}
 	return func() {
 		r.mu.Lock()
@@ -56,9 +64,16 @@ func (r *responder) handle(_ context.Context, request []byte) ([]byte, error) {
 		return nil, err
 	}
 	r.mu.Lock()
-	parts := slices.Clone(r.parts)
+	parts, hasHadPart := slices.Clone(r.parts), r.hasHadPart
 	r.mu.Unlock()
-	answer := discardv1.Answer{Sightings: r.witness.sightings(question.Members)}
+	m := r.witness.machine
+	if !hasHadPart && m.StoresData(m.View().Self) {
+		return nil, errors.New("the member has not opened its stored data yet")
+	}
+	var answer discardv1.Answer
+	if err := m.InLoop(func() { answer.Sightings = r.witness.sightings(question.Members) }); err != nil {
+		return nil, err
+	}
 	for _, part := range parts {
 		(*part)(question.Members, &answer)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// maxDepartures is the number of members that a node remembers. With the longest IDs, they add 30 KiB to its state file.
+// maxDepartures is the number of members that a node remembers. With the longest IDs, they add 35 KiB to its state file.
 const maxDepartures = 256
 
 // departures has the last sighting of each member that has stopped, the oldest first. A view forgets such a member after an hour,
@@ -36,7 +36,7 @@ func (d *departures) latest(id string, shown discardv1.Sighting) discardv1.Sight
 	if i < 0 {
 		return shown
 	}
-	known := discardv1.Sighting{Generation: d.list[i].Generation, Fate: d.list[i].Fate}
+	known := discardv1.Sighting{Generation: d.list[i].Generation, Fate: d.list[i].Fate, Volume: d.list[i].Volume}
 	// An ID that the cluster has forgotten counts its runs from 1 again on a new volume. Here such a run gets a later number.
 	switch was, is := records.Generation(known.Generation), records.Generation(shown.Generation); {
 	case is.Nonce() == was.Nonce():
@@ -44,25 +44,36 @@ func (d *departures) latest(id string, shown discardv1.Sighting) discardv1.Sight
 	case shown.Fate == discardv1.FateRunning && is.Counter() <= was.Counter():
 		shown.Generation = uint64(records.NewGeneration(was.Counter()+1, is.Nonce()))
 	}
-	return slices.MaxFunc([]discardv1.Sighting{known, shown}, compareSightings)
+	result := slices.MaxFunc([]discardv1.Sighting{known, shown}, compareSightings)
+	result.Volume = combineVolumes(known, shown)
+	return result
+}
+
+// isAbout reports whether the list has, or should have, a member of which a view shows something.
+func (d *departures) isAbout(id string, shown discardv1.Sighting) bool {
+	if shown.Fate == discardv1.FateRunning {
+		return d.index(id) >= 0
+	}
+	return shown.Fate != discardv1.FateUnknown
 }
 
 // note takes what a view shows of a member.
 func (d *departures) note(id string, shown discardv1.Sighting) {
-	i, s := d.index(id), d.latest(id, shown)
-	if s.Fate == discardv1.FateUnknown || s.Fate == discardv1.FateRunning && i < 0 {
+	if !d.isAbout(id, shown) {
 		return
 	}
+	i, s := d.index(id), d.latest(id, shown)
 	if s.Fate == discardv1.FateRunning {
 		s.Fate = discardv1.FateVanished // unless this node sees it leave
 	}
+	next := discardv1.Departure{Member: id, Generation: s.Generation, Fate: s.Fate, Volume: s.Volume}
 	if i >= 0 {
-		if d.list[i].Generation == s.Generation && d.list[i].Fate == s.Fate {
+		if d.list[i].Equal(&next) {
 			return
 		}
 		d.list = slices.Delete(d.list, i, i+1)
 	}
-	d.set(append(d.list, discardv1.Departure{Member: id, Generation: s.Generation, Fate: s.Fate}))
+	d.set(append(d.list, next))
 }
 
 // restore adds the list from the state file. A member that had left may have run again while this node was down, and all others
@@ -92,7 +103,7 @@ func (d *departures) merge(other []discardv1.Departure) {
 		if d.index(e.Member) >= 0 {
 			into = d
 		}
-		into.note(e.Member, discardv1.Sighting{Generation: e.Generation, Fate: e.Fate})
+		into.note(e.Member, discardv1.Sighting{Generation: e.Generation, Fate: e.Fate, Volume: e.Volume})
 	}
 	d.set(append(older.list, d.list...))
 }

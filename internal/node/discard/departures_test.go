@@ -69,7 +69,7 @@ func TestDeparturesForgetTheOldest(t *testing.T) {
 }
 
 func TestInvalidDeparturesAreIgnored(t *testing.T) {
-	valid := discardv1.Departure{Member: "n1", Generation: 1 << 32, Fate: discardv1.FateLeft}
+	valid := discardv1.Departure{Member: "n1", Generation: 1 << 32, Fate: discardv1.FateLeft, Volume: &discardv1.Volume{IsSeen: true}}
 	list := discardv1.Departures{Departures: []discardv1.Departure{
 		valid, valid,
 		{Fate: discardv1.FateLeft},
@@ -82,5 +82,34 @@ func TestInvalidDeparturesAreIgnored(t *testing.T) {
 	d.merge(list.Departures)
 	if !slices.EqualFunc(d.list, []discardv1.Departure{valid}, func(a, b discardv1.Departure) bool { return a.Equal(&b) }) {
 		t.Errorf("the list is %v", d.list)
+	}
+}
+
+func TestDeparturesKeepWhatAVolumeHas(t *testing.T) {
+	with := func(s discardv1.Sighting, volume discardv1.Volume) discardv1.Sighting {
+		s.Volume = &volume
+		return s
+	}
+	first, second := sighting(5, 1<<30, discardv1.FateVanished), sighting(6, 1<<31, discardv1.FateVanished)
+	seen := discardv1.Volume{IsSeen: true, HasQuorum: true, Quorum: 7, HasClusterState: true}
+	outdated, moved := seen, seen
+	outdated.IsSeen, moved.Quorum = false, 8
+	for name, row := range map[string]struct {
+		next discardv1.Sighting
+		want discardv1.Volume
+	}{
+		"the same run without its state": {with(first, discardv1.Volume{}), seen},
+		"a report of 0.6":                {first, seen},
+		"an unseen run":                  {with(second, discardv1.Volume{}), outdated},
+		"a run that opens nothing":       {with(second, discardv1.Volume{IsSeen: true}), seen},
+		"a run in another quorum":        {with(second, moved), moved},
+	} {
+		var before, after departures
+		before.note("n1", with(first, seen))
+		after.restore(before.encode())
+		after.note("n1", row.next)
+		if got := after.latest("n1", discardv1.Sighting{}).Volume; !got.Equal(&row.want) {
+			t.Errorf("%s: the volume is %v, want %v", name, got, &row.want)
+		}
 	}
 }

@@ -11,11 +11,15 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
-// ClusterStateName is the name by which an operator abandons cluster state. Shards go by the name of their locks.
-const ClusterStateName = "cluster-state"
+// An operator abandons data by these names. Shards go by the name of their locks.
+const (
+	// ClusterStateName stands for the cluster state.
+	ClusterStateName = "cluster-state"
+	// VolumePrefix and a node ID stand for all on that member's volume of which the cluster does not know.
+	VolumePrefix = "volume/"
+)
 
 // evidence is the result of one round of calls.
 type evidence struct {
@@ -27,40 +31,47 @@ type evidence struct {
 	silent []string
 	// isViewCurrent is true if the caller's view has all running members.
 	isViewCurrent bool
-	// seen has the parts that the caller has ever seen on a member. They are in use, even if nobody answers for them.
-	seen nodecore.SeenParts
+	// abandoned names the data that may be lost.
+	abandoned []string
 }
 
-// judge returns the first reason to keep the volumes, or nil. abandoned names the data that may be lost.
-func (e *evidence) judge(abandoned []string) error {
-	problems := []error{e.checkStopped(), e.checkAnswered(), e.checkVotes(), e.checkShards(abandoned)}
-	if !slices.Contains(abandoned, ClusterStateName) {
-		problems = append(problems, e.checkClusterState())
+// judge returns the first reason to keep the volumes, or nil.
+func (e *evidence) judge() error {
+	return cmp.Or(e.checkStopped(), e.checkAnswered(), e.checkVotes(), e.checkVolumes(), e.checkShards(), e.checkClusterState())
+}
+
+// latest combines all sightings of the member with an index.
+func (e *evidence) latest(member int) (latest discardv1.Sighting) {
+	for _, a := range e.answers {
+		s := a.Sightings[member]
+		volume := combineVolumes(latest, s)
+		if compareSightings(s, latest) > 0 {
+			latest = s
+		}
+		latest.Volume = volume
 	}
-	return cmp.Or(problems...)
+	return latest
 }
 
-// withFate returns the members whose latest generation has met a fate.
+// withFate returns the members whose latest generation has met a fate. Of those whose volumes are abandoned, it only matters that they
+// do not run.
 func (e *evidence) withFate(fate discardv1.Fate) (members []string) {
 	for i, id := range e.members {
-		var latest discardv1.Sighting
-		for _, a := range e.answers {
-			if s := a.Sightings[i]; compareSightings(s, latest) > 0 {
-				latest = s
-			}
-		}
-		if latest.Fate == fate {
+		matters := fate == discardv1.FateRunning || !e.isAbandoned(VolumePrefix+id)
+		if matters && e.latest(i).Fate == fate {
 			members = append(members, id)
 		}
 	}
 	return members
 }
 
+func (e *evidence) isAbandoned(name string) bool { return slices.Contains(e.abandoned, name) }
+
 // checkStopped refuses a member that could be given data again, and one that may belong to another cluster.
 func (e *evidence) checkStopped() error {
 	if unknown := e.withFate(discardv1.FateUnknown); len(unknown) > 0 {
 		return fmt.Errorf("no running member knows of %s: check the node ID; if it is right, start that member with its volume, "+
-			"stop it, and ask again", diagnosis.List(unknown))
+			"stop it, and ask again; %s", diagnosis.List(unknown), toAbandon(VolumePrefix+unknown[0]))
 	}
 	if running := e.withFate(discardv1.FateRunning); len(running) > 0 {
 		return fmt.Errorf("the cluster shows %s as running, and a running member can be given data: stop it, "+
@@ -95,8 +106,6 @@ func (e *evidence) checkVotes() error {
 		}
 	}
 	switch {
-	case len(votes) == 0 && e.seen.HasQuorum:
-		return errors.New("no running member has started the quorum: start its members")
 	case len(votes) == 0:
 		return e.checkView() // nothing else shows that the caller is not cut off
 	case leader == nil:
@@ -117,6 +126,55 @@ func (e *evidence) checkVotes() error {
 	return nil
 }
 
+// checkVolumes demands proof that each volume belongs to the quorum that has answered, or to none. All other checks see only the data
+// of that quorum.
+func (e *evidence) checkVolumes() error {
+	for i, id := range e.members {
+		if err := e.checkVolume(i); err != nil && !e.isAbandoned(VolumePrefix+id) {
+			return fmt.Errorf("%w; %s", err, toAbandon(VolumePrefix+id))
+		}
+	}
+	return nil
+}
+
+func (e *evidence) checkVolume(member int) error {
+	id, latest := e.members[member], e.latest(member)
+	volume := latest.Volume
+	hasVote := func(a discardv1.Answer) bool { return a.Vote != nil }
+	isUndecided := volume.HasQuorum && volume.Quorum == 0
+	switch {
+	case volume.HasQuorum && !slices.ContainsFunc(e.answers, hasVote):
+		return errors.New("no running member has started the quorum: start its members")
+	case volume.Quorum != 0 && !e.isOwnQuorum(volume.Quorum):
+		return fmt.Errorf("%s was in another quorum, so this one has none of its data: start it again, and run: hearsay doctor", id)
+	case volume.IsSeen && !isUndecided, e.isVouchedByRelease06(member, latest):
+		return nil
+	}
+	return fmt.Errorf("no running member has seen what %s stores: start it with its volume, wait until it is ready, and stop it again", id)
+}
+
+// isOwnQuorum reports whether an ID is the group or the lineage of the leader. A leader of 0.6 leaves the lineage to the other
+// members, which object if they see two quorums.
+func (e *evidence) isOwnQuorum(id uint64) (isOwn bool) {
+	for _, a := range e.answers {
+		v := a.Vote
+		if v.GetIsLeader() && v.Lineage != 0 {
+			return id == v.Lineage || id == v.Group
+		}
+		isOwn = isOwn || id == v.GetLineage() || id == v.GetGroup()
+	}
+	return isOwn
+}
+
+// isVouchedByRelease06 reports whether a member of 0.6 in the quorum has seen the latest run of a member. It would object to one of
+// another quorum. When hosts of 0.6 are replaced one by one, no other member has run beside the first.
+func (e *evidence) isVouchedByRelease06(member int, latest discardv1.Sighting) bool {
+	return slices.ContainsFunc(e.answers, func(a discardv1.Answer) bool {
+		s := a.Sightings[member]
+		return a.Vote != nil && s.Volume == nil && s.Generation == latest.Generation
+	})
+}
+
 func (e *evidence) checkView() error {
 	if !e.isViewCurrent {
 		return errors.New("this member's view is stale, so it may miss members; to see why, run: hearsay doctor")
@@ -125,7 +183,7 @@ func (e *evidence) checkView() error {
 }
 
 // checkShards demands that each shard which anybody takes for concerned is secured by its leaseholder.
-func (e *evidence) checkShards(abandoned []string) error {
+func (e *evidence) checkShards() error {
 	var all []discardv1.Shards
 	for _, a := range e.answers {
 		all = append(all, a.Shards...)
@@ -139,7 +197,7 @@ func (e *evidence) checkShards(abandoned []string) error {
 		for end < len(all) && byPlacement(all[0], all[end]) == 0 {
 			end++
 		}
-		if err := checkPlacement(all[:end]); err != nil && !slices.Contains(abandoned, all[0].Name) {
+		if err := checkPlacement(all[:end]); err != nil && !e.isAbandoned(all[0].Name) {
 			return err
 		}
 		all = all[end:]
@@ -187,6 +245,9 @@ func unite(set locks.Bitmap, other []byte) locks.Bitmap {
 // own file alone, so no other member can know that it has them all.
 func (e *evidence) checkClusterState() error {
 	const remedy = "start it with its volume, and stop it again while a member with a data directory runs; "
+	if e.isAbandoned(ClusterStateName) {
+		return nil
+	}
 	if members := e.withFate(discardv1.FateLeftWithState); len(members) > 0 {
 		return fmt.Errorf("no other member has saved the cluster state of %s: %s%s", diagnosis.List(members), remedy, toAbandon(ClusterStateName))
 	}
@@ -194,7 +255,7 @@ func (e *evidence) checkClusterState() error {
 	for _, a := range e.answers {
 		known = max(known, a.ClusterState)
 	}
-	isUnused := known == discardv1.ClusterStateUnused || known == discardv1.ClusterStateNone && !e.seen.HasStateFile
+	isUnused := known == discardv1.ClusterStateUnused || known == discardv1.ClusterStateNone && !e.hasAnyClusterState()
 	if isUnused {
 		return nil
 	}
@@ -203,6 +264,15 @@ func (e *evidence) checkClusterState() error {
 			diagnosis.List(members), remedy, toAbandon(ClusterStateName))
 	}
 	return e.checkView() // members out of sight may have seen them run again
+}
+
+func (e *evidence) hasAnyClusterState() bool {
+	for i := range e.members {
+		if e.latest(i).Volume.HasClusterState {
+			return true
+		}
+	}
+	return false
 }
 
 func toAbandon(name string) string {

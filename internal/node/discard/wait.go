@@ -80,17 +80,17 @@ func ask(ctx context.Context, m *nodecore.Machine, node nodeapi.Scheduler, membe
 		members:       members,
 		answers:       []discardv1.Answer{own},
 		isViewCurrent: view.Freshness == membership.FreshnessCurrent,
-		seen:          m.SeenParts(),
+		abandoned:     abandoned,
 	}
 	for _, r := range responses {
 		var answer discardv1.Answer
 		switch {
-		case errors.Is(r.Err, methods.ErrNoHandler) && !m.StoresData(r.Member): // it has no part that could know anything
+		case errors.Is(r.Err, methods.ErrNoHandler) && !m.StoresData(r.Member): // it is starting, or runs 0.6 without a part
 		case r.Err != nil || answer.Unmarshal(r.Response) != nil || len(answer.Sightings) != len(members):
 			e.silent = append(e.silent, r.Member)
 		default:
 			e.answers = append(e.answers, answer)
 		}
 	}
-	return e.judge(abandoned)
+	return e.judge()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
@@ -29,7 +28,7 @@ type witness struct {
 	// hasInquired is set when the node has stopped asking others.
 	hasInquired atomic.Bool
 
-	mu         sync.Mutex
+	// Only the loop of the node uses the rest.
 	departures departures
 	// followed is the last view whose members are noted, or nil.
 	followed *membership.View
@@ -37,7 +36,10 @@ type witness struct {
 
 func (w *witness) start(node nodeapi.Scheduler) {
 	m := w.machine
-	w.departures.restore(m.SavedDepartures()) // no other goroutine uses the witness yet
+	_ = m.InLoop(func() { // a node that has ended answers nothing
+		w.departures.restore(m.SavedDepartures())
+		w.followed = nil
+	})
 	m.SaveDepartures(w.encode)
 	if m.HandleCalls(methods.Signature{Name: departuresMethod}, w.handle) == nil { // it fails on an observer, and after the end of the node
 		node.Go(func() { w.inquire(node) })
@@ -46,7 +48,9 @@ func (w *witness) start(node nodeapi.Scheduler) {
 
 func (w *witness) handle(context.Context, []byte) ([]byte, error) {
 	state := discardv1.Departures{IsComplete: w.hasInquired.Load()}
-	return state.AppendTo(slices.Clone(w.encode())), nil // two messages in a row decode as one
+	var encoded []byte
+	err := w.machine.InLoop(func() { encoded = w.encode() })
+	return state.AppendTo(slices.Clone(encoded)), err // two messages in a row decode as one
 }
 
 // inquire asks other members until one answers that is not starting itself, or all have answered. If it gives up, a discard is at
@@ -100,38 +104,39 @@ func (w *witness) merge(other []discardv1.Departure) {
 	if len(other) == 0 {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.departures.merge(other)
-	w.followed = nil // a member of the list may run again
+	_ = w.machine.InLoop(func() { // a node that has ended answers nothing
+		w.departures.merge(other)
+		w.followed = nil // a member of the list may run again
+	})
 }
 
 func (w *witness) encode() []byte {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	w.follow()
 	return w.departures.encode()
 }
 
-// follow notes the changes of the view. The caller holds mu.
+// follow notes the changes of the view.
 func (w *witness) follow() {
 	view := w.machine.View()
 	if view == w.followed {
 		return
 	}
 	for _, member := range view.Changes(w.followed) {
-		w.departures.note(member.ID, sightingIn(w.machine, view, member.ID))
+		s := sightingIn(w.machine, view, member.ID)
+		if w.departures.isAbout(member.ID, s) {
+			s.Volume = volumeIn(w.machine, view, member, s.Fate)
+			w.departures.note(member.ID, s)
+		}
 	}
 	w.followed = view
 }
 
 // sightings returns the last that the node knows of some members. While its view is pending, they may run without its knowledge.
 func (w *witness) sightings(members []string) (all []discardv1.Sighting) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	w.follow()
 	for _, id := range members {
 		s := sightingIn(w.machine, w.followed, id)
+		s.Volume = new(discardv1.Volume)
 		if w.followed.Freshness != membership.FreshnessPending {
 			s = w.departures.latest(id, s)
 		}

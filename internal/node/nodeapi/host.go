@@ -55,6 +55,8 @@ type quorumHost interface {
 	SeekSeedsOften(ids []string)
 	// NoteClusterFound says that the quorum works, so the view waits for no further saved members.
 	NoteClusterFound()
+	// LackingState returns those of some members whose state has not arrived in full. Any of them may belong to a quorum.
+	LackingState(ids []string) []string
 }
 
 // storageHost has what cluster state and sharded services need.

@@ -92,7 +92,6 @@ type Machine struct {
 	readiness   readiness
 	newcomers   newcomers
 	successors  successorSets
-	storedData  storedData
 	clock       clusterClock
 	// isLone is the result of IsLone. Only the loop changes it.
 	isLone atomic.Bool

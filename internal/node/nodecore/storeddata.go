@@ -2,27 +2,13 @@ package nodecore
 
 import (
 	"context"
-	"sync/atomic"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
 )
-
-// SeenParts has the parts that a node has seen on any member since its start.
-type SeenParts struct {
-	// HasQuorum: a member has started a quorum, or has had one in its data directory.
-	HasQuorum bool
-	// HasStateFile: a member has kept cluster state in a file.
-	HasStateFile bool
-}
-
-// storedData is what a node knows of data on volumes. It is safe for concurrent use.
-type storedData struct {
-	// hasSeenQuorum and hasSeenStateFile are the fields of SeenParts.
-	hasSeenQuorum, hasSeenStateFile atomic.Bool
-}
 
 // watchStoredData follows what the members store. It tells the coordinator and the state file if any member stores data.
 func (m *Machine) watchStoredData() {
@@ -31,17 +17,10 @@ func (m *Machine) watchStoredData() {
 		private.Of(m.Coordinator).NoteStoredData()
 	}
 	m.Replicas.OnChange = func(change *state.Change) {
-		isNews := change.Type != unlinked.PlacementAdvertType || !k.hasSeenStoredData // a placement takes time to read
-		if !isNews || !unlinked.ShowsStoredData(change) {
+		if k.hasSeenStoredData || !unlinked.ShowsStoredData(change) {
 			return
 		}
-		switch change.Type {
-		case unlinked.QuorumAdvertType:
-			m.storedData.hasSeenQuorum.Store(true)
-		case unlinked.ClusterStateAdvertType:
-			m.storedData.hasSeenStateFile.Store(true)
-		}
-		if m.cfg.File != nil && !k.hasSeenStoredData {
+		if m.cfg.File != nil {
 			k.isDue = true
 			private.Of(m.Coordinator).NoteStoredData()
 		}
@@ -49,22 +28,37 @@ func (m *Machine) watchStoredData() {
 	}
 }
 
-// SeenParts returns the parts that the node has seen.
-func (m *Machine) SeenParts() SeenParts {
-	return SeenParts{HasQuorum: m.storedData.hasSeenQuorum.Load(), HasStateFile: m.storedData.hasSeenStateFile.Load()}
+// InLoop calls f where it may use the Coordinator, and waits for that. It fails after the end of the node.
+func (m *Machine) InLoop(f func()) error {
+	return m.driver.Do(context.Background(), func(membership.Instant) error {
+		f()
+		return nil
+	})
+}
+
+// LackingState returns those of some members that have published state which this node does not have in full. It waits for the
+// loop, and returns them all after the end of the node.
+func (m *Machine) LackingState(ids []string) []string {
+	lacking := slices.Clone(ids)
+	_ = m.InLoop(func() {
+		lacking = slices.DeleteFunc(lacking, func(id string) bool {
+			e := m.Coordinator.Table().LookupID(id)
+			return e == nil || e.ContiguousVersion() >= e.StateVersion()
+		})
+	})
+	return lacking
 }
 
 // StoresData reports whether the state of a member shows a quorum, cluster state in a file, or shards with data. It waits for
 // the loop, and returns true after the end of the node.
 func (m *Machine) StoresData(id string) bool {
 	stores := false
-	err := m.driver.Do(context.Background(), func(membership.Instant) error {
+	err := m.InLoop(func() {
 		if held := m.Coordinator.StateOf(id); held != nil {
 			for change := range held.All() {
 				stores = stores || unlinked.ShowsStoredData(&change)
 			}
 		}
-		return nil
 	})
 	return stores || err != nil
 }
@@ -72,10 +66,7 @@ func (m *Machine) StoresData(id string) bool {
 // SetKeepsState sets whether the node's file has cluster state that no other member has saved. The announcement of a leave says
 // so. It waits for the loop.
 func (m *Machine) SetKeepsState(on bool) {
-	_ = m.driver.Do(context.Background(), func(membership.Instant) error { // a node that has ended announces nothing
-		private.Of(m.Coordinator).SetKeepsState(on)
-		return nil
-	})
+	_ = m.InLoop(func() { private.Of(m.Coordinator).SetKeepsState(on) }) // a node that has ended announces nothing
 }
 
 // LeftWithState reports whether a view shows a member that has announced that.

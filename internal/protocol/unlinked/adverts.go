@@ -2,6 +2,8 @@ package unlinked
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -41,4 +43,30 @@ func ShowsStoredData(change *state.Change) bool {
 		return isReadingDisk || len(layout.Find(settings, settingsReady)) > 0
 	}
 	return false
+}
+
+// Stored is what the adverts of one member say about its volume.
+type Stored struct {
+	// HasQuorum: the member has started a quorum, or has one in its data directory.
+	HasQuorum bool
+	// Quorum is the lineage that it publishes, or else the group in its data directory, or else 0.
+	Quorum uint64
+	// HasClusterState: it keeps cluster state in a file.
+	HasClusterState bool
+}
+
+// StoredIn reads the adverts in the state of a member, which may be nil.
+func StoredIn(held *state.Store) (stored Stored) {
+	if held == nil {
+		return stored
+	}
+	presence, _ := held.Get(state.Slot{Type: QuorumAdvertType, Field: advertPresence})
+	storedGroup, _ := held.Get(state.Slot{Type: QuorumAdvertType, Field: advertStoredGroup})
+	storage, _ := held.Get(state.Slot{Type: ClusterStateAdvertType, Field: participationStorage})
+	group, _ := binary.Uvarint(layout.Find(storedGroup.Value, advertStoredGroup))
+	return Stored{
+		HasQuorum:       ShowsStoredData(&presence) || ShowsStoredData(&storedGroup),
+		Quorum:          cmp.Or(LineageIn(QuorumAdvertType, presence.Value).ID, group),
+		HasClusterState: ShowsStoredData(&storage),
+	}
 }

@@ -20,6 +20,10 @@ func QuorumMethods() []string {
 	return []string{RenewalMethod, QuorumPrefix + "raft", QuorumPrefix + "inquire", QuorumPrefix + "access", QuorumPrefix + "wake"}
 }
 
+// LargeQuorum is the number of members above which most of them do not publish to which quorum they belong, as long as there is
+// only one.
+const LargeQuorum = 32
+
 // Each number is named after its message and field.
 const (
 	advertPresence    = 1

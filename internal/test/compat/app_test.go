@@ -58,6 +58,24 @@ func testServiceAtOnce(c *cluster, released, today version) {
 	s.stopAll()
 }
 
+// testServiceOnNewHosts replaces the first member of the previous release after its stop, and the others by blue-green. No volume
+// may need -abandon.
+func testServiceOnNewHosts(c *cluster, released, today version) {
+	s := startService(c, released)
+	s.stopOldest()
+	s.start("new1", today, s.freeAddress())
+	s.checkDiscard(today, cacheIDs[0])
+	s.start("new2", today, s.freeAddress())
+	s.start("new3", today, s.freeAddress())
+	s.stopOldest()
+	s.stopOldest()
+	for _, id := range cacheIDs[1:] {
+		s.checkDiscard(today, id)
+	}
+	s.eachKey(s.verify)
+	s.stopAll()
+}
+
 // testJobsOfToday lets the previous release read the records that today's code has written for its jobs. It must not repeat a run.
 func testJobsOfToday(c *cluster, released, today version) {
 	s := startService(c, today)

@@ -80,6 +80,7 @@ func scenarios(t *testing.T) (list []scenario) {
 	return append(list,
 		scenario{"app", networks, testServiceUpgrade},
 		scenario{"app-at-once", udp, testServiceAtOnce},
+		scenario{"app-new-hosts", udp, testServiceOnNewHosts},
 		scenario{"app-jobs", udp, testJobsOfToday},
 		scenario{"map", udp, testMapUpgrade},
 		scenario{"map-of-today", udp, testMapOfToday},

@@ -56,6 +56,8 @@ func TestDeploymentsWithFaults(t *testing.T) {
 			{"open-stream", "tcp", testOpenStream},
 			{"long-leave", "udp", testLongLeave},
 			{"late-question", "tcp", testLateQuestion},
+			{"unseen-state", "udp", testUnseenState},
+			{"second-quorum", "udp", testSecondQuorum},
 		} {
 			if network != "" {
 				s.network = network
@@ -169,6 +171,51 @@ func testLateQuestion(d *deployment) {
 	d.add("n1")
 	d.stop("n1")
 	d.discard("new1", "n1")
+}
+
+// testUnseenState lets the new members of a blue-green deployment hear of the old ones, but never get their state, as if the link had
+// failed in between. They join through an agent without a quorum.
+func testUnseenState(d *deployment) {
+	d.begin(testenv.Hung)
+	address := d.freeAddress()
+	seed := d.startAgent("n4", d.today, d.today, "seeds="+d.ready[0].gossip, "udp.listen="+address, d.settings[0], d.settings[1])
+	seed.operate("wait", "-members", "4")
+	d.kill(oldIDs...)
+	testenv.Eventually(d.t, "the death of the old members", func() bool {
+		view, _ := seed.request("/v1/members", "")
+		return strings.Count(string(view), `"dead"`) >= len(oldIDs)
+	})
+	d.settings = append(d.settings, "seeds="+address)
+	d.run(newIDs...)
+	d.requireHalt("new1", "the member is new")
+	d.awaitRefusal("new1", oldIDs, "no leader")
+	d.run(oldIDs...)
+	d.awaitReady(slices.Concat(oldIDs, newIDs)...)
+	seed.operate("wait", "-members", "7")
+	d.stop(oldIDs...)
+	d.discard("new1", oldIDs...)
+}
+
+// testSecondQuorum lets the new members found a quorum before they meet the old ones. They must not forget that in a restart.
+func testSecondQuorum(d *deployment) {
+	d.begin(testenv.Hung)
+	old := d.ready
+	d.ready = nil // so they are no seeds
+	d.add(newIDs...)
+	d.operate(d.today, d.members["new1"], "join", old[0].gossip)
+	for _, id := range newIDs {
+		d.awaitRefusal(id, []string{"n1"}, "n1 as running")
+		testenv.Eventually(d.t, id+" to see both quorums", func() bool { return strings.Contains(d.members[id].Log(), "two quorums") })
+	}
+	d.kill(oldIDs...)
+	for _, id := range newIDs {
+		d.awaitRefusal(id, oldIDs, "n1 was in another quorum")
+	}
+	for _, id := range newIDs {
+		d.stop(id)
+		d.add(id)
+	}
+	d.awaitRefusal("new1", oldIDs, "n1 was in another quorum")
 }
 
 // deployment is a cluster whose members come and go. Its list ready has all that run, because it provides the seeds.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestFewTroubledDeployments(t *testing.T) {
@@ -198,8 +199,41 @@ func (r *rollout) addFor(old ...*host) (added []*host) {
 		added = append(added, r.addHost(server, h.zone))
 	}
 	r.added = append(r.added, added...)
+	if r.faultsLeft > 0 && r.oneIn(4) {
+		r.failJoin(added)
+	}
 	r.maybeFault()
 	return added
+}
+
+// failJoin splits new hosts off within their first round trips, when they know only a part of the cluster.
+func (r *rollout) failJoin(added []*host) {
+	r.faultsLeft--
+	const latency = 20 * time.Millisecond
+	for _, h := range added {
+		for _, other := range r.hosts {
+			if !slices.Contains(added, other) {
+				r.SetLink(other.Node, h.Node, sim.Link{Latency: latency})
+				r.SetLink(h.Node, other.Node, sim.Link{Latency: latency})
+			}
+		}
+	}
+	delay := 2*latency + r.upTo(4*latency)
+	r.calmAt = max(r.calmAt, r.Now()+delay+gracePeriod+r.upTo(longestFault))
+	r.after(delay, func() { r.split(added) })
+}
+
+// maybeRestartSurvivors sometimes lets the members that stay forget all that they have not saved, in turn or at once.
+func (r *rollout) maybeRestartSurvivors() {
+	if r.faultsLeft == 0 || !r.oneIn(4) {
+		return
+	}
+	r.faultsLeft--
+	for _, batch := range r.inTurnOrAtOnce(r.servers()) {
+		crashAll(batch, 0)
+		r.pass(step)
+		r.waitUntil(r.haltAt(), func() bool { return len(filter(batch, (*host).isReady)) == len(batch) })
+	}
 }
 
 func (r *rollout) start(hosts ...*host) {
@@ -278,6 +312,7 @@ func (r *rollout) retire(hosts ...*host) {
 
 // mayDiscard asks any ready members until one allows to discard some volumes, or a time has come.
 func (r *rollout) mayDiscard(until time.Duration, hosts ...*host) bool {
+	r.maybeRestartSurvivors()
 	var q *question
 	isAllowed := r.waitUntil(until, func() bool {
 		if q == nil || !q.isOpen() && q.err != nil {

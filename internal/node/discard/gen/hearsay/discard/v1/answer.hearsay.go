@@ -167,12 +167,12 @@ func (m *Answer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(40) {
+		if !budget.EnterItem(48) {
 			return wire.ErrLimit
 		}
 		k := len(m.Sightings)
 		if k == cap(m.Sightings) {
-			m.Sightings = wire.Grow(m.Sightings, b[start:], 0x0a, 40, budget)
+			m.Sightings = wire.Grow(m.Sightings, b[start:], 0x0a, 48, budget)
 		}
 		m.Sightings = m.Sightings[:k+1]
 		if err := m.Sightings[k].UnmarshalWithin(s, budget); err != nil {
@@ -193,7 +193,7 @@ func (m *Answer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(88) {
+		if !budget.Enter(96) {
 			return wire.ErrLimit
 		}
 		if m.Vote == nil {
@@ -272,12 +272,12 @@ func (m *Answer) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(40) {
+			if !budget.EnterItem(48) {
 				return wire.ErrLimit
 			}
 			k := len(m.Sightings)
 			if k == cap(m.Sightings) {
-				m.Sightings = wire.Grow(m.Sightings, b[start:], 0x0a, 40, budget)
+				m.Sightings = wire.Grow(m.Sightings, b[start:], 0x0a, 48, budget)
 			}
 			m.Sightings = m.Sightings[:k+1]
 			if err := m.Sightings[k].UnmarshalWithin(s, budget); err != nil {
@@ -299,7 +299,7 @@ func (m *Answer) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(88) {
+				if !budget.Enter(96) {
 					return wire.ErrLimit
 				}
 				if m.Vote == nil {

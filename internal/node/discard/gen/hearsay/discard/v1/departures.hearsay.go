@@ -127,12 +127,12 @@ func (m *Departures) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(56) {
+		if !budget.EnterItem(64) {
 			return wire.ErrLimit
 		}
 		k := len(m.Departures)
 		if k == cap(m.Departures) {
-			m.Departures = wire.Grow(m.Departures, b[start:], 0x0a, 56, budget)
+			m.Departures = wire.Grow(m.Departures, b[start:], 0x0a, 64, budget)
 		}
 		m.Departures = m.Departures[:k+1]
 		if err := m.Departures[k].UnmarshalWithin(s, budget); err != nil {
@@ -178,12 +178,12 @@ func (m *Departures) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(56) {
+			if !budget.EnterItem(64) {
 				return wire.ErrLimit
 			}
 			k := len(m.Departures)
 			if k == cap(m.Departures) {
-				m.Departures = wire.Grow(m.Departures, b[start:], 0x0a, 56, budget)
+				m.Departures = wire.Grow(m.Departures, b[start:], 0x0a, 64, budget)
 			}
 			m.Departures = m.Departures[:k+1]
 			if err := m.Departures[k].UnmarshalWithin(s, budget); err != nil {

@@ -12,30 +12,35 @@ const _ = wire.Version2_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xef\t\n hearsay/discard/v1/discard.proto\x12\x12hearsay.d" +
+	"\n\xfa\v\n hearsay/discard/v1/discard.proto\x12\x12hearsay.d" +
 	"iscard.v1\"$\n\bQuestion\x12\x18\n\amembers\x18\x01 \x03(\tR\amembers\"" +
 	"\xed\x01\n\x06Answer\x12:\n\tsightings\x18\x01 \x03(\v2\x1c.hearsay.discard." +
 	"v1.SightingR\tsightings\x12,\n\x04vote\x18\x02 \x01(\v2\x18.hearsay.d" +
 	"iscard.v1.VoteR\x04vote\x122\n\x06shards\x18\x03 \x03(\v2\x1a.hearsay.d" +
 	"iscard.v1.ShardsR\x06shards\x12E\n\rcluster_state\x18\x04 \x01(\x0e2" +
 	" .hearsay.discard.v1.ClusterStateR\fclusterState\"" +
-	"X\n\bSighting\x12\x1e\n\ngeneration\x18\x01 \x01(\x06R\ngeneration\x12,\n\x04f" +
-	"ate\x18\x02 \x01(\x0e2\x18.hearsay.discard.v1.FateR\x04fate\"l\n\nDep" +
-	"artures\x12=\n\ndepartures\x18\x01 \x03(\v2\x1d.hearsay.discard.v1" +
-	".DepartureR\ndepartures\x12\x1f\n\vis_complete\x18\x02 \x01(\bR\nisC" +
-	"omplete\"q\n\tDeparture\x12\x16\n\x06member\x18\x01 \x01(\tR\x06member\x12\x1e\n\n" +
-	"generation\x18\x02 \x01(\x06R\ngeneration\x12,\n\x04fate\x18\x03 \x01(\x0e2\x18.hea" +
-	"rsay.discard.v1.FateR\x04fate\"\x99\x01\n\x04Vote\x12\x14\n\x05group\x18\x01 \x01" +
-	"(\x06R\x05group\x12\x12\n\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n\x06voters\x18\x03 \x03(\x06R\x06v" +
-	"oters\x12\x1b\n\tis_leader\x18\x04 \x01(\bR\bisLeader\x12\x14\n\x05stays\x18\x05 \x01(" +
-	"\bR\x05stays\x12\x1c\n\tobjection\x18\x06 \x01(\tR\tobjection\"\xa3\x01\n\x06Shard" +
-	"s\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05count\x18\x02 \x01(\rR\x05count\x12\x1c\n\tc" +
-	"oncerned\x18\x03 \x01(\fR\tconcerned\x12\x18\n\asecured\x18\x04 \x01(\fR\asecu" +
-	"red\x12\x1d\n\nis_started\x18\x05 \x01(\bR\tisStarted\x12\x18\n\aproblem\x18\x06 " +
-	"\x01(\tR\aproblem*f\n\x04Fate\x12\x10\n\fFATE_UNKNOWN\x10\x00\x12\x11\n\rFATE_V" +
-	"ANISHED\x10\x01\x12\x10\n\fFATE_RUNNING\x10\x02\x12\r\n\tFATE_LEFT\x10\x03\x12\x18\n\x14FA" +
-	"TE_LEFT_WITH_STATE\x10\x04*X\n\fClusterState\x12\x16\n\x12CLUSTER_" +
-	"STATE_NONE\x10\x00\x12\x18\n\x14CLUSTER_STATE_UNUSED\x10\x01\x12\x16\n\x12CLUSTE" +
-	"R_STATE_USED\x10\x02BZZXgithub.com/hearsay-gossip/hear" +
-	"say/internal/node/discard/gen/hearsay/discard/v1" +
-	";discardv1b\x06proto3"
+	"\x8c\x01\n\bSighting\x12\x1e\n\ngeneration\x18\x01 \x01(\x06R\ngeneration\x12,\n\x04" +
+	"fate\x18\x02 \x01(\x0e2\x18.hearsay.discard.v1.FateR\x04fate\x122\n\x06vo" +
+	"lume\x18\x03 \x01(\v2\x1a.hearsay.discard.v1.VolumeR\x06volume\"\x84" +
+	"\x01\n\x06Volume\x12\x17\n\ais_seen\x18\x01 \x01(\bR\x06isSeen\x12\x1d\n\nhas_quorum" +
+	"\x18\x02 \x01(\bR\thasQuorum\x12\x16\n\x06quorum\x18\x03 \x01(\x06R\x06quorum\x12*\n\x11has" +
+	"_cluster_state\x18\x04 \x01(\bR\x0fhasClusterState\"l\n\nDepartu" +
+	"res\x12=\n\ndepartures\x18\x01 \x03(\v2\x1d.hearsay.discard.v1.Dep" +
+	"artureR\ndepartures\x12\x1f\n\vis_complete\x18\x02 \x01(\bR\nisCompl" +
+	"ete\"\xa5\x01\n\tDeparture\x12\x16\n\x06member\x18\x01 \x01(\tR\x06member\x12\x1e\n\ngen" +
+	"eration\x18\x02 \x01(\x06R\ngeneration\x12,\n\x04fate\x18\x03 \x01(\x0e2\x18.hearsa" +
+	"y.discard.v1.FateR\x04fate\x122\n\x06volume\x18\x04 \x01(\v2\x1a.hearsa" +
+	"y.discard.v1.VolumeR\x06volume\"\xb3\x01\n\x04Vote\x12\x14\n\x05group\x18\x01 " +
+	"\x01(\x06R\x05group\x12\x12\n\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n\x06voters\x18\x03 \x03(\x06R\x06" +
+	"voters\x12\x1b\n\tis_leader\x18\x04 \x01(\bR\bisLeader\x12\x14\n\x05stays\x18\x05 \x01" +
+	"(\bR\x05stays\x12\x1c\n\tobjection\x18\x06 \x01(\tR\tobjection\x12\x18\n\alinea" +
+	"ge\x18\a \x01(\x06R\alineage\"\xa3\x01\n\x06Shards\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name" +
+	"\x12\x14\n\x05count\x18\x02 \x01(\rR\x05count\x12\x1c\n\tconcerned\x18\x03 \x01(\fR\tconce" +
+	"rned\x12\x18\n\asecured\x18\x04 \x01(\fR\asecured\x12\x1d\n\nis_started\x18\x05 \x01" +
+	"(\bR\tisStarted\x12\x18\n\aproblem\x18\x06 \x01(\tR\aproblem*f\n\x04Fate\x12" +
+	"\x10\n\fFATE_UNKNOWN\x10\x00\x12\x11\n\rFATE_VANISHED\x10\x01\x12\x10\n\fFATE_RUN" +
+	"NING\x10\x02\x12\r\n\tFATE_LEFT\x10\x03\x12\x18\n\x14FATE_LEFT_WITH_STATE\x10\x04*" +
+	"X\n\fClusterState\x12\x16\n\x12CLUSTER_STATE_NONE\x10\x00\x12\x18\n\x14CLUST" +
+	"ER_STATE_UNUSED\x10\x01\x12\x16\n\x12CLUSTER_STATE_USED\x10\x02BZZXgit" +
+	"hub.com/hearsay-gossip/hearsay/internal/node/dis" +
+	"card/gen/hearsay/discard/v1;discardv1b\x06proto3"

@@ -14,6 +14,8 @@ import (
 type Sighting struct {
 	Generation uint64
 	Fate       Fate
+	// A member of 0.6 never sends it, and any other always does.
+	Volume *Volume
 
 	unknown wire.Unknown
 }
@@ -32,6 +34,14 @@ func (m *Sighting) GetFate() Fate {
 		return m.Fate
 	}
 	return 0
+}
+
+// GetVolume returns Volume, or the zero value if it is absent or m is nil.
+func (m *Sighting) GetVolume() *Volume {
+	if m != nil {
+		return m.Volume
+	}
+	return nil
 }
 
 // String returns the fields of m that are set, for people. The format may change.
@@ -56,6 +66,9 @@ func (m *Sighting) Size() int {
 	if m.Fate != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Fate))
 	}
+	if m.Volume != nil {
+		n += 1 + wire.SizeBytes(m.Volume.Size())
+	}
 	return n
 }
 
@@ -78,6 +91,12 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
+	}
+	if m.Volume != nil {
+		b = append(b, 0x1a, 0)
+		start := len(b)
+		b = m.Volume.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -132,6 +151,32 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Fate = 0
 	}
+	// volume
+	if i+1 < len(b) && b[i] == 0x1a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(48) {
+			return wire.ErrLimit
+		}
+		if m.Volume == nil {
+			m.Volume = new(Volume)
+		}
+		if err := m.Volume.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Volume = nil
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -165,6 +210,32 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Fate = Fate(v)
+		case 0x1a:
+			// volume
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Volume != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Volume.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(48) {
+					return wire.ErrLimit
+				}
+				if m.Volume == nil {
+					m.Volume = new(Volume)
+				}
+				if err := m.Volume.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -191,6 +262,9 @@ func (m *Sighting) Equal(o *Sighting) bool {
 	if m.Fate != o.Fate {
 		return false
 	}
+	if (m.Volume == nil) != (o.Volume == nil) || m.Volume != nil && !m.Volume.Equal(o.Volume) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -213,6 +287,7 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	var c Sighting
 	c.Generation = o.Generation
 	c.Fate = o.Fate
+	c.Volume = o.Volume.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

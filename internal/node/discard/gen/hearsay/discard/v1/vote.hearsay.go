@@ -24,6 +24,8 @@ type Vote struct {
 	Stays bool
 	// A reason to keep the volumes, whatever the others answer.
 	Objection string
+	// The lineage of the member's group, also if it is no voter. A member of 0.6 does not send it.
+	Lineage uint64
 
 	unknown wire.Unknown
 }
@@ -76,6 +78,14 @@ func (m *Vote) GetObjection() string {
 	return ""
 }
 
+// GetLineage returns Lineage, or the zero value if it is absent or m is nil.
+func (m *Vote) GetLineage() uint64 {
+	if m != nil {
+		return m.Lineage
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Vote) String() string {
 	return wire.Text(m)
@@ -109,6 +119,9 @@ func (m *Vote) Size() int {
 	}
 	if len(m.Objection) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Objection))
+	}
+	if m.Lineage != 0 {
+		n += 9
 	}
 	return n
 }
@@ -152,6 +165,9 @@ func (m *Vote) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x32), uint64(n))
 		}
 		b = append(b, m.Objection...)
+	}
+	if v := m.Lineage; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x39), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -280,6 +296,14 @@ func (m *Vote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Objection = ""
 	}
+	// lineage
+	if i+8 < len(b) && b[i] == 0x39 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Lineage = v
+	} else {
+		m.Lineage = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -369,6 +393,13 @@ func (m *Vote) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0x39:
+			// lineage
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Lineage = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -407,6 +438,9 @@ func (m *Vote) Equal(o *Vote) bool {
 	if m.Objection != o.Objection {
 		return false
 	}
+	if m.Lineage != o.Lineage {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -433,6 +467,7 @@ func (m *Vote) CopyFrom(o *Vote) {
 	c.IsLeader = o.IsLeader
 	c.Stays = o.Stays
 	c.Objection = o.Objection
+	c.Lineage = o.Lineage
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
