@@ -35,6 +35,8 @@ type advertIndex struct {
 	// unread has the running and dead members without an advert whose state may not have arrived. Group.readAdverts removes the
 	// others, as long as this member has no group.
 	unread map[string]bool
+	// heard has the last beats of the voters, also of those that are gone.
+	heard heardBeats
 
 	// candidates has the members that offer to vote, sorted by node ID. index derives it and all further fields from
 	// byMember.
@@ -58,6 +60,8 @@ type peer struct {
 	*advert
 	member string
 	zone   string
+	// beat is the count that another member publishes for its Raft ID, or 0.
+	beat uint64
 }
 
 func (p *peer) voter() quorumv1.Voter {
@@ -116,18 +120,34 @@ func (a *advertIndex) update(view *hearsay.View) {
 			state, _ = a.states.Of(id)
 		}
 		a.noteStored(id, m.Status, state)
-		if a.byMember[id] != nil {
-			hasChanged = true
-		}
-		delete(a.byMember, id)
-		if state != nil && state.Presence != nil {
-			a.byMember[id] = &peer{state.Presence, id, m.Zone}
+		a.heard.note(state.GetBeat())
+		if a.replacePeer(id, m.Zone, state) {
 			hasChanged = true
 		}
 	}
 	if hasChanged {
 		a.index()
 	}
+}
+
+// replacePeer takes the state of a member, which may be nil, and reports whether the index must be computed again. A beat does not
+// need that.
+func (a *advertIndex) replacePeer(id, zone string, state *quorumv1.Advert) (hasChanged bool) {
+	p, presence := a.byMember[id], state.GetPresence()
+	if presence == nil {
+		delete(a.byMember, id)
+		return p != nil
+	}
+	hasChanged = p == nil || p.zone != zone || !p.Equal(presence)
+	if hasChanged {
+		p = &peer{advert: presence, member: id, zone: zone}
+		a.byMember[id] = p
+	}
+	p.beat = 0
+	if state.Beat.GetReplica() == p.Replica {
+		p.beat = state.Beat.GetCount()
+	}
+	return hasChanged
 }
 
 // noteStored updates storedGroups and unread for one member. A dead member counts, because it may only be out of reach.
@@ -265,7 +285,7 @@ func (g *Group) publishAdvert() {
 		return
 	}
 	a.published = p
-	a.byMember[a.self] = &peer{p, a.self, g.node.Zone()}
+	a.byMember[a.self] = &peer{advert: p, member: a.self, zone: g.node.Zone()}
 	a.index()
 }
 

@@ -29,6 +29,8 @@ var (
 	// wakeMethod lets the Raft leader tell a process to renew now, because there is news for it. The request is the
 	// group's ID.
 	wakeMethod = hearsay.NewMethod[wire.UInt64Value, wire.Empty](methodPrefix + "wake")
+	// remindMethod tells a voter the last of its beats that a member has heard (raft_beats.go).
+	remindMethod = hearsay.NewMethod[quorumv1.Beat, wire.Empty](methodPrefix + "remind")
 )
 
 const (
@@ -46,6 +48,7 @@ func (g *Group) handleCalls() error {
 		inquireMethod.Handle(g.node, g.handleInquiry),
 		wakeMethod.Handle(g.node, g.handleWake),
 		accessMethod.Handle(g.node, g.handleAccess),
+		remindMethod.Handle(g.node, g.handleReminder),
 	)
 }
 

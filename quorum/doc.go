@@ -42,7 +42,7 @@ package quorum
 //	lockset, values, discards*     the private API for placements and sharded services
 //	ttl_*                          locks with a lease of their own (LeadOptions.TTL)
 //	jsonfile                       the small files beside the Raft log
-//	raft_*                         running Raft on a candidate: elections, messages, disk, faults
+//	raft_*                         running Raft on a candidate: elections, messages, disk, restored disks, faults
 //	leader, leader_*               what only the Raft leader does: leases, grants, changes of voters
 //	large_*                        limiting the load in groups of more than 32 members
 //	readiness, departure           what the start and the stop of a node wait for

@@ -84,6 +84,8 @@ type Group struct {
 	// It is never nil.
 	log  *raftlog.Log
 	disk disk
+	// beats lets the member notice that its file is an old copy.
+	beats ownBeats
 	// replica runs Raft. It is nil unless the member is a candidate with a group and a working disk.
 	replica *replica
 	// halt records a bug that has stopped the replica.
@@ -151,6 +153,7 @@ func start(node hearsay.AnyNode, config Config, interval time.Duration) (*Group,
 	g.successors = core.Host.TrackSuccessors(g.isCandidate)
 	g.resumeReleases()
 	g.restoreDiscards()
+	g.startBeats()
 	g.do(func() {
 		g.beginSession()
 		g.saveWhole()
@@ -210,6 +213,7 @@ func (g *Group) step() {
 	sessionAt := g.stepSession()
 	g.saveReleases()
 	if isTick {
+		g.publishBeat() // first, or others would remind a member that restarts
 		g.publishAdvert()
 		g.report()
 	}
@@ -228,6 +232,9 @@ func (g *Group) tick() {
 	g.watchMembers()
 	g.watchForLoneStarts()
 	g.watchDisk()
+	g.beat()
+	g.saveHeardBeats()
+	g.remindVoters()
 	g.watchHealth()
 	g.keepStandby()
 }

@@ -107,7 +107,7 @@ func TestIdleGroupIsCheap(t *testing.T) {
 	sent, writes, held := map[*process]uint64{}, map[*process]uint64{}, 0
 	for _, p := range all {
 		_, sent[p] = p.node.Sent()
-		writes[p], held = p.disk.writes, held+p.holdings.count
+		writes[p], held = p.disk.writes-p.disk.saved.Beat, held+p.holdings.count
 	}
 	w.run(idle)
 	most := map[string]uint64{}
@@ -119,12 +119,13 @@ func TestIdleGroupIsCheap(t *testing.T) {
 			role = "voter"
 		}
 		_, total := p.node.Sent()
-		if most[role] = max(most[role], (total-sent[p])/uint64(idle/time.Second)); p.disk.writes != writes[p] || p.reporter.leasesLost > 0 {
-			t.Errorf("%v has written to its file, or has lost its lease", p.node)
+		most[role] = max(most[role], (total-sent[p])/uint64(idle/time.Second))
+		if p.disk.writes-p.disk.saved.Beat != writes[p] || p.reporter.leasesLost > 0 {
+			t.Errorf("%v has written more than beats to its file, or has lost its lease", p.node)
 		}
 	}
 	t.Logf("bytes per second, with gossip: %v", most)
-	if held != w.shards+1 || most["client"] > 200 || most["voter"] > 700 || most["leader"] > uint64(3000+67**members) {
+	if held != w.shards+1 || most["client"] > 300 || most["voter"] > 700 || most["leader"] > uint64(3000+67**members) {
 		t.Errorf("that is too much for %d locks", held)
 	}
 }

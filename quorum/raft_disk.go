@@ -23,6 +23,8 @@ type disk struct {
 	isBusy bool
 	// busySince is the monotonic time at which that write began.
 	busySince time.Duration
+	// isOptional is that field of the write.
+	isOptional bool
 	// queue has the writes that have not begun, in order.
 	queue []write
 	// mustSetAside is true if the next write must first rename the present file, which is then kept but no longer used.
@@ -48,6 +50,8 @@ type write struct {
 	record *quorumv1.Record
 	// then runs under Group.mu once the record and all earlier ones are durable.
 	then func()
+	// isOptional: no vote rests on the record, so its failure only drops the callback.
+	isOptional bool
 }
 
 // A write that takes stallIntervals, and at least minStall, counts as failed.
@@ -116,6 +120,7 @@ func (g *Group) discardLog(reason string) {
 	g.setAside(reason)
 	identity := g.log.Identity
 	identity.Replica = g.newID()
+	identity.Beat = 0
 	g.replaceLog(identity)
 }
 
@@ -145,10 +150,17 @@ func (g *Group) save(record *quorumv1.Record, then func()) {
 		then()
 		return
 	}
-	d.queue = append(d.queue, write{record, then})
+	d.queue = append(d.queue, write{record: record, then: then})
 	if !d.isBusy {
 		g.writeNext()
 	}
+}
+
+// trySave is save for a record that the member can do without, on a disk that is not busy. So a full disk does not take the vote from an
+// idle group.
+func (g *Group) trySave(record *quorumv1.Record, then func()) {
+	g.disk.queue = append(g.disk.queue, write{record: record, then: then, isOptional: true})
+	g.writeNext()
 }
 
 // writeNext begins the first write of the queue.
@@ -163,6 +175,7 @@ func (g *Group) writeNext() {
 		}
 		d.isBusy = true
 		d.busySince = g.now.monotonic
+		d.isOptional = w.isOptional
 		d.mustSetAside = false
 		g.node.Go(func() { g.write(w, mustSetAside) })
 	}
@@ -190,12 +203,14 @@ func (g *Group) write(w write, mustSetAside bool) {
 		if mustSetAside { // the renaming has failed, so the next write must repeat it
 			d.mustSetAside = true
 		}
-		if err != nil {
+		if err != nil && !w.isOptional {
 			g.failDisk(err)
 			return
 		}
-		d.writes++
-		w.then()
+		if err == nil {
+			d.writes++
+			w.then()
+		}
 		g.writeNext()
 	})
 	if !isHandled { // the node has stopped, and Group.stop does not close a busy file
@@ -228,6 +243,7 @@ func (g *Group) failDisk(err error) {
 // watchDisk notices a write that hangs, and tries a failed disk again.
 func (g *Group) watchDisk() {
 	switch d := &g.disk; {
+	case d.isBusy && d.isOptional && len(d.queue) == 0: // nothing waits for it
 	case d.isBusy && d.err == nil && g.ago(d.busySince) > max(stallIntervals*g.interval, minStall):
 		g.failDisk(fmt.Errorf("%s: %w", d.file.Path, errStalled))
 	case !d.isBusy && d.err != nil && g.isDue(d.retryAt):

@@ -42,8 +42,8 @@ func (r *replica) runRaft(use func() error) {
 	err := g.catchPanic(use)
 	switch {
 	case err == nil, g.replica != r: // nothing has failed, or a nested call has stopped the replica already
-	case errors.Is(err, errForked), errors.Is(err, errRolledBack), errors.Is(err, errContradicts):
-		// errForked and errRolledBack are the signs of a restored disk that raft_rollback.go detects.
+	case errors.Is(err, errForked), errors.Is(err, errRolledBack), errors.Is(err, errOldCopy), errors.Is(err, errContradicts):
+		// The first three are the signs of a restored disk (raft_rollback.go).
 		g.discardLog(err.Error())
 	default:
 		g.halt = halt{g.log, err}

@@ -149,6 +149,7 @@ func (r *replica) sendBatch(to uint64, matches func(*raftpb.Message) bool, done 
 		return
 	}
 	batch := quorumv1.Batch{Group: g.id(), From: r.id, To: to, Period: microseconds(g.interval), Data: data}
+	batch.Heard = r.heardOf(to)
 	r.addHistory(&batch)
 	if len(data) > partBytes {
 		batch.Transfer = g.newID()
@@ -173,6 +174,9 @@ func (r *replica) sendBatch(to uint64, matches func(*raftpb.Message) bool, done 
 				if err != nil {
 					r.raft.ReportUnreachable(to)
 					return nil
+				}
+				if err := r.checkBeat(response.Heard); err != nil {
+					return err
 				}
 				// A response omits the history (raft_rollback.go) if its last command is the same as in the request.
 				return r.receive(to, r.election.interval, cmp.Or(historyOf(response), historyOf(&batch)), response.Data)
@@ -218,7 +222,11 @@ func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorum
 			clear(r.links.members)
 		}
 		r.links.members[batch.From] = sender
+		response.Heard = r.heardOf(batch.From)
 		r.runRaft(func() error {
+			if err := r.checkBeat(batch.Heard); err != nil {
+				return err
+			}
 			if err := r.receive(batch.From, locktable.Interval(batch.Period), historyOf(batch), data); err != nil {
 				return err
 			}

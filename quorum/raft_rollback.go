@@ -14,7 +14,8 @@ import (
 
 // Raft assumes that no disk returns to an earlier state. A voter whose disk is restored from a backup forgets entries
 // that it has acknowledged. It can then help to elect a leader that lacks committed entries, and the log forks: two
-// replicas commit different entries at one index. This file has three defences:
+// replicas commit different entries at one index. A voter usually learns that from the beats that others remember (raft_beats.go).
+// This file has three more defences, for a copy that is too recent for that, or whose witnesses are out of reach:
 //   - Replicas compare their logs with each batch of messages, and one side of a fork discards its log (mustGiveWay,
 //     checkHistory).
 //   - Nobody votes for a log that lacks a known change of voters (isOutdated).

@@ -16,6 +16,7 @@ import (
 var releasedMessages = []recorded.Kind{
 	recorded.Of[quorumv1.Advert]("Advert"),
 	recorded.Of[quorumv1.Batch]("Batch"),
+	recorded.Of[quorumv1.Beat]("Beat"),
 	recorded.Of[quorumv1.Renewal]("Renewal"),
 	recorded.Of[quorumv1.Lease]("Lease"),
 	recorded.Of[quorumv1.Inquiry]("Inquiry"),
@@ -31,7 +32,7 @@ var releasedMessages = []recorded.Kind{
 func TestReleasedProtocol(t *testing.T) {
 	recorded.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(recorded.Names(t, releasedMessages))
-	for _, method := range []interface{ Name() string }{raftMethod, renewMethod, inquireMethod, accessMethod, wakeMethod} {
+	for _, method := range []interface{ Name() string }{raftMethod, renewMethod, inquireMethod, accessMethod, wakeMethod, remindMethod} {
 		names["method "+method.Name()] = "served"
 	}
 	names["version of the protocol"] = fmt.Sprint("at least ", protocolVersion)

@@ -58,6 +58,7 @@ func TestDeploymentsWithFaults(t *testing.T) {
 			{"late-question", "tcp", testLateQuestion},
 			{"unseen-state", "udp", testUnseenState},
 			{"second-quorum", "udp", testSecondQuorum},
+			{"restored-host", "tcp", testRestoredHost},
 		} {
 			if network != "" {
 				s.network = network
@@ -211,11 +212,35 @@ func testSecondQuorum(d *deployment) {
 	for _, id := range newIDs {
 		d.awaitRefusal(id, oldIDs, "n1 was in another quorum")
 	}
-	for _, id := range newIDs {
-		d.stop(id)
-		d.add(id)
-	}
+	d.stop(newIDs...)
+	d.add(newIDs...)
 	d.awaitRefusal("new1", oldIDs, "n1 was in another quorum")
+}
+
+// testRestoredHost starts a host from a copy of its volume, beside a member that has missed the last write.
+func testRestoredHost(d *deployment) {
+	d.begin(testenv.Hung)
+	backup := filepath.Join(d.folder, "backup")
+	d.signal(syscall.SIGSTOP, "n2")
+	run(d.t, "cp", "-a", d.volumeOf("n2"), backup)
+	d.signal(syscall.SIGCONT, "n2")
+	// Each version of the file has a later beat of a voter. So the fifth has one that n2 has counted since the copy.
+	versions := map[string]bool{}
+	testenv.Eventually(d.t, "n3 to hear from n2", func() bool {
+		heard, _ := os.ReadFile(filepath.Join(d.volumeOf("n3"), "quorum.beats"))
+		versions[string(heard)] = true
+		return len(versions) > 5
+	})
+	d.kill("n3")
+	testenv.Eventually(d.t, "a write", func() bool { return d.ready[0].request(0, http.MethodPut, "/keys/last", "confirmed") == "204 " })
+	d.kill("n1", "n2")
+	must(d.t, os.RemoveAll(d.volumeOf("n2")))
+	must(d.t, os.Rename(backup, d.volumeOf("n2")))
+	d.run("n2", "n3")
+	testenv.Eventually(d.t, "n2 to notice", func() bool { return strings.Contains(d.members["n2"].Log(), "restored from a backup") })
+	d.add("n1")
+	d.requireKey("/keys/last", "confirmed")
+	d.requireData()
 }
 
 // deployment is a cluster whose members come and go. Its list ready has all that run, because it provides the seeds.

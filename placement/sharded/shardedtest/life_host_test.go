@@ -140,7 +140,7 @@ func (h *host) sleep(d time.Duration) {
 	_ = h.Await(ctx, func() bool { return false }) // it ends with ctx
 }
 
-// backup has the files of a host. As the manual demands, it leaves out the log of the quorum.
+// backup has the files of a host. It leaves out the log of the quorum.
 type backup struct {
 	disk             *disk
 	restoreStateFile func()

@@ -88,6 +88,7 @@ var troubledDeployments = []struct {
 	{"surge", (*rollout).surgeInBatches},
 	{"blue-green", (*rollout).blueGreen},
 	{"blue-green", (*rollout).blueGreen},
+	{"restored host", (*rollout).restoreHost},
 }
 
 func (r *rollout) restartEach() {
@@ -148,6 +149,33 @@ func (r *rollout) blueGreen() {
 		r.stop(batch...)
 		r.retireStopped()
 	}
+}
+
+// restoreHost brings a host back from a copy of all its files, after a power cut. One other host has missed the last writes, and
+// one that has them returns late. It happens between the faults, because those may leave a write on the restored host alone.
+func (r *rollout) restoreHost() {
+	if r.size < 3 { // the only voter would need a recovery
+		r.restartEach()
+		return
+	}
+	r.faultsLeft = 0
+	hosts := shuffled(r.life, r.servers())
+	restored, stale, late := hosts[0], hosts[1], hosts[2]
+	copied, log := restored.backUp(), slices.Clone(restored.quorumLog().Bytes)
+	r.pass(time.Minute + r.upTo(time.Minute))
+	stale.crash(untilRepair)
+	r.pass(r.upTo(30 * time.Second))
+	crashAll(filter(hosts, (*host).Running), untilRepair)
+	restored.restoreAll(copied)
+	restored.quorumLog().Bytes = log
+	for _, h := range r.serversBut(late) {
+		h.downUntil = r.Now() + draw.One(r.random, 0, r.upTo(30*time.Second))
+	}
+	r.pass(r.upTo(time.Minute))
+	r.repair(nil)
+	r.expectServed()
+	r.expectWhole()
+	r.hasLoss = false
 }
 
 // finish discards the volumes that are left, and removes the members that a rollback has made surplus: the old or the new ones.

@@ -22,8 +22,8 @@ var ErrDamaged = logfile.ErrDamaged
 
 var errNewer = errors.New("a newer version of hearsay has written the file, which stays as it is: run that version")
 
-// File stores a Log as a sequence of records: a result of Log.Whole, followed by results of Log.Delta. Package logfile
-// provides checksums, syncing and locking. A File is not safe for concurrent use.
+// File stores a Log as a sequence of records: a result of Log.Whole, followed by results of Log.Delta and Log.IdentityDelta.
+// Package logfile provides checksums, syncing and locking. A File is not safe for concurrent use.
 type File struct {
 	// Path is the name of the file, with its directory.
 	Path string
@@ -73,7 +73,7 @@ func (f *File) Open() (*Log, error) {
 	return l, err
 }
 
-// Write returns when r is durable. A record with an identity replaces the file's content, and any other is appended.
+// Write returns when r is durable. A result of Log.Whole replaces the file's content, and any other is appended.
 func (f *File) Write(r *quorumv1.Record) error {
 	if f.log == nil {
 		if _, err := f.Open(); err != nil {
@@ -81,7 +81,7 @@ func (f *File) Write(r *quorumv1.Record) error {
 		}
 	}
 	pages := slices.Chunk(r.AppendTo(nil), pageBytes)
-	if r.Identity != nil {
+	if r.Snapshot != nil {
 		return f.log.Replace(pages)
 	}
 	return f.log.Append(pages)

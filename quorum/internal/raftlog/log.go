@@ -17,7 +17,7 @@ const version = 1
 // Log is all that a Raft replica must remember across a restart. It lives in memory, and serves as Raft's storage. Delta
 // and Whole turn it into records, which File writes and reads back.
 type Log struct {
-	// Identity says to which member, Raft ID and group the log belongs. Only Whole saves a change of it.
+	// Identity says to which member, Raft ID and group the log belongs. Delta does not save a change of it.
 	Identity quorumv1.Identity
 	*raft.MemoryStorage
 }
@@ -81,6 +81,11 @@ func (l *Log) Delta(entries []*raftpb.Entry) *quorumv1.Record {
 	return r
 }
 
+// IdentityDelta returns a record to append to the file, with only the identity. Its member and group must be those in the first record.
+func (l *Log) IdentityDelta() *quorumv1.Record {
+	return &quorumv1.Record{Version: version, Identity: new(l.Identity)}
+}
+
 // Whole returns a record with the identity, the snapshot and all later entries. It replaces the content of the file.
 func (l *Log) Whole() *quorumv1.Record {
 	snapshot, _ := l.Snapshot()
@@ -90,7 +95,7 @@ func (l *Log) Whole() *quorumv1.Record {
 	}
 	r := l.Delta(entries)
 	r.Identity = new(l.Identity)
-	r.Snapshot = marshal(snapshot)
+	r.Snapshot = append([]byte{}, marshal(snapshot)...) // it is never nil, which marks the record for File.Write
 	return r
 }
 

@@ -15,6 +15,8 @@ type Advert struct {
 	Presence *Presence
 	// The group that the data directory had at the start of the node. Package nodecore writes it. A presence supersedes it.
 	StoredGroup uint64
+	// The last beat in the member's file, if it has been a voter.
+	Beat *Beat
 
 	unknown wire.Unknown
 }
@@ -33,6 +35,14 @@ func (m *Advert) GetStoredGroup() uint64 {
 		return m.StoredGroup
 	}
 	return 0
+}
+
+// GetBeat returns Beat, or the zero value if it is absent or m is nil.
+func (m *Advert) GetBeat() *Beat {
+	if m != nil {
+		return m.Beat
+	}
+	return nil
 }
 
 // String returns the fields of m that are set, for people. The format may change.
@@ -56,6 +66,9 @@ func (m *Advert) Size() int {
 	}
 	if m.StoredGroup != 0 {
 		n += 2 + wire.SizeVarint(m.StoredGroup)
+	}
+	if m.Beat != nil {
+		n += 2 + wire.SizeBytes(m.Beat.Size())
 	}
 	return n
 }
@@ -82,6 +95,12 @@ func (m *Advert) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
 		}
+	}
+	if m.Beat != nil {
+		b = append(b, 0xaa, 0x01, 0)
+		start := len(b)
+		b = m.Beat.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -154,6 +173,32 @@ func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.StoredGroup = 0
 	}
+	// beat
+	if i+2 < len(b) && b[i] == 0xaa && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(56) {
+			return wire.ErrLimit
+		}
+		if m.Beat == nil {
+			m.Beat = new(Beat)
+		}
+		if err := m.Beat.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Beat = nil
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -206,6 +251,32 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.StoredGroup = v
+		case 0xaa:
+			// beat
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Beat != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Beat.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(56) {
+					return wire.ErrLimit
+				}
+				if m.Beat == nil {
+					m.Beat = new(Beat)
+				}
+				if err := m.Beat.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -232,6 +303,9 @@ func (m *Advert) Equal(o *Advert) bool {
 	if m.StoredGroup != o.StoredGroup {
 		return false
 	}
+	if (m.Beat == nil) != (o.Beat == nil) || m.Beat != nil && !m.Beat.Equal(o.Beat) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -254,6 +328,7 @@ func (m *Advert) CopyFrom(o *Advert) {
 	var c Advert
 	c.Presence = o.Presence.Clone()
 	c.StoredGroup = o.StoredGroup
+	c.Beat = o.Beat.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

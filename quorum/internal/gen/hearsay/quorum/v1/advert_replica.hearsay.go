@@ -22,6 +22,8 @@ const (
 	AdvertFieldPresence AdvertField = 1
 	// The group that the data directory had at the start of the node. Package nodecore writes it. A presence supersedes it.
 	AdvertFieldStoredGroup AdvertField = 20
+	// The last beat in the member's file, if it has been a voter.
+	AdvertFieldBeat AdvertField = 21
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -31,6 +33,8 @@ func (v AdvertField) String() string {
 		return "presence"
 	case AdvertFieldStoredGroup:
 		return "stored_group"
+	case AdvertFieldBeat:
+		return "beat"
 	default:
 		return "AdvertField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -66,12 +70,19 @@ func (r *AdvertReplica) SetStoredGroup(value uint64) error {
 	return r.WriteField(AdvertFieldStoredGroup, &Advert{StoredGroup: value})
 }
 
+// SetBeat sets the field beat of this node.
+// It replaces the whole message. nil clears the field.
+func (r *AdvertReplica) SetBeat(value *Beat) error {
+	return r.WriteField(AdvertFieldBeat, &Advert{Beat: value})
+}
+
 // advertType describes Advert to package replica.
 var advertType = replica.Type[Advert]{
 	Name: "hearsay.quorum.v1.Advert",
 	Fields: []replica.Field{
 		{Name: "presence", Number: 1, Slot: 1, Priority: state.PriorityHigh},
 		{Name: "stored_group", Number: 20, Slot: 20, Priority: state.PriorityHigh},
+		{Name: "beat", Number: 21, Slot: 21, Priority: state.PriorityHigh},
 	},
 	Clone:   (*Advert).Clone,
 	Apply:   (*Advert).applyState,
@@ -86,6 +97,8 @@ func (m *Advert) applyState(c *state.Change) error {
 		m.Presence = nil
 	case AdvertFieldStoredGroup:
 		m.StoredGroup = 0
+	case AdvertFieldBeat:
+		m.Beat = nil
 	default:
 		return nil
 	}
@@ -113,6 +126,13 @@ func (m *Advert) appendState(b []byte, number uint32) []byte {
 			} else {
 				b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
 			}
+		}
+	case AdvertFieldBeat:
+		if m.Beat != nil {
+			b = append(b, 0xaa, 0x01, 0)
+			start := len(b)
+			b = m.Beat.AppendTo(b)
+			b = wire.EndLength(b, start)
 		}
 	}
 	return b

@@ -29,6 +29,8 @@ type Batch struct {
 	Term         uint64
 	CommandTerm  uint64
 	CommandIndex uint64
+	// While the sender has no leader: the last beat of the receiver that it has heard.
+	Heard *Beat
 
 	unknown wire.Unknown
 }
@@ -121,6 +123,14 @@ func (m *Batch) GetCommandIndex() uint64 {
 	return 0
 }
 
+// GetHeard returns Heard, or the zero value if it is absent or m is nil.
+func (m *Batch) GetHeard() *Beat {
+	if m != nil {
+		return m.Heard
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Batch) String() string {
 	return wire.Text(m)
@@ -169,6 +179,9 @@ func (m *Batch) Size() int {
 	}
 	if m.CommandIndex != 0 {
 		n += 1 + wire.SizeVarint(m.CommandIndex)
+	}
+	if m.Heard != nil {
+		n += 1 + wire.SizeBytes(m.Heard.Size())
 	}
 	return n
 }
@@ -240,6 +253,12 @@ func (m *Batch) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x58), v)
 		}
+	}
+	if m.Heard != nil {
+		b = append(b, 0x62, 0)
+		start := len(b)
+		b = m.Heard.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -400,6 +419,32 @@ func (m *Batch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.CommandIndex = 0
 	}
+	// heard
+	if i+1 < len(b) && b[i] == 0x62 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(56) {
+			return wire.ErrLimit
+		}
+		if m.Heard == nil {
+			m.Heard = new(Beat)
+		}
+		if err := m.Heard.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Heard = nil
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -496,6 +541,32 @@ func (m *Batch) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.CommandIndex = v
+		case 0x62:
+			// heard
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Heard != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Heard.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(56) {
+					return wire.ErrLimit
+				}
+				if m.Heard == nil {
+					m.Heard = new(Beat)
+				}
+				if err := m.Heard.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -549,6 +620,9 @@ func (m *Batch) Equal(o *Batch) bool {
 	if m.CommandIndex != o.CommandIndex {
 		return false
 	}
+	if (m.Heard == nil) != (o.Heard == nil) || m.Heard != nil && !m.Heard.Equal(o.Heard) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -580,6 +654,7 @@ func (m *Batch) CopyFrom(o *Batch) {
 	c.Term = o.Term
 	c.CommandTerm = o.CommandTerm
 	c.CommandIndex = o.CommandIndex
+	c.Heard = o.Heard.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

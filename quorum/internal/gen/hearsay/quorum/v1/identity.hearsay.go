@@ -26,6 +26,8 @@ type Identity struct {
 	// Each of the three lowest groups of 6 bits in the CRC-32 of a name selects one bit.
 	LongPeriod uint64
 	LongNames  uint64
+	// As Beat.count. Release 0.6 keeps it unchanged.
+	Beat uint64
 
 	unknown wire.Unknown
 }
@@ -102,6 +104,14 @@ func (m *Identity) GetLongNames() uint64 {
 	return 0
 }
 
+// GetBeat returns Beat, or the zero value if it is absent or m is nil.
+func (m *Identity) GetBeat() uint64 {
+	if m != nil {
+		return m.Beat
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Identity) String() string {
 	return wire.Text(m)
@@ -144,6 +154,9 @@ func (m *Identity) Size() int {
 	}
 	if m.LongNames != 0 {
 		n += 9
+	}
+	if m.Beat != 0 {
+		n += 1 + wire.SizeVarint(m.Beat)
 	}
 	return n
 }
@@ -206,6 +219,13 @@ func (m *Identity) AppendTo(b []byte) []byte {
 	}
 	if v := m.LongNames; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x49), v)
+	}
+	if v := m.Beat; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x50, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x50), v)
+		}
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -398,6 +418,19 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.LongNames = 0
 	}
+	// beat
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Beat = v
+	} else {
+		m.Beat = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -526,6 +559,13 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.LongNames = v
+		case 0x50:
+			// beat
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Beat = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -583,6 +623,9 @@ func (m *Identity) Equal(o *Identity) bool {
 	if m.LongNames != o.LongNames {
 		return false
 	}
+	if m.Beat != o.Beat {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -618,6 +661,7 @@ func (m *Identity) CopyFrom(o *Identity) {
 	}
 	c.LongPeriod = o.LongPeriod
 	c.LongNames = o.LongNames
+	c.Beat = o.Beat
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Record is one write to the file. The first one has an identity. The bytes are messages of package raftpb.
+// Record is one write to the file. The first one has an identity, and a later one may replace it. The bytes are messages of package raftpb.
 type Record struct {
 	// The version of the records and of the commands in them: 1.
 	Version   uint32
@@ -202,7 +202,7 @@ func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(136) {
+		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
 		if m.Identity == nil {
@@ -315,7 +315,7 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(136) {
+				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
 				if m.Identity == nil {
