@@ -90,7 +90,7 @@ func (s *knownGroup) isEmptyTrial() bool {
 	return s.charter.Expect == 1 && s.charter.FoundedAt != 0 && !s.hasData
 }
 
-// readAdverts brings the index up to date.
+// readAdverts brings the index up to date. It may wait for the loop of the node, so only a tick calls it.
 func (g *Group) readAdverts() {
 	a := &g.adverts
 	a.update(g.node.View())

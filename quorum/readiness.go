@@ -26,7 +26,7 @@ const electionIntervals = 10
 // withFreshAdverts calls f under mu, after reading what the members have published since the last tick.
 func (g *Group) withFreshAdverts(f func()) {
 	g.do(func() {
-		g.readAdverts()
+		g.adverts.update(g.node.View())
 		g.noteGossip(g.adverts.group(g.id()))
 		f()
 	})
