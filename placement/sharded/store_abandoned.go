@@ -35,10 +35,12 @@ type history struct {
 	superseded []epoch
 	// merged has the members whose replicas the beginning has merged. Only the tenure that begins knows them.
 	merged []*process
+	// unheard is that of the recorded set (store_forked.go).
+	unheard []shardedv1.Unheard
 }
 
 func historyOf(set *shardedv1.InSyncSet) history {
-	h := history{origin: epochOf(set.Epoch).origin}
+	h := history{origin: epochOf(set.Epoch).origin, unheard: set.Unheard}
 	for i := range set.Superseded {
 		h.superseded = append(h.superseded, epochOf(&set.Superseded[i]))
 	}
@@ -80,7 +82,18 @@ func (t *tenure) originFor(f *follower) uint64 {
 	if hasEqualEntries || slices.Contains(t.history.merged, f.member.process) {
 		return 0
 	}
+	if f.isForked() {
+		return afterAllEpochs
+	}
 	return t.originOver(epochOf(f.state.Epoch))
+}
+
+// ownOrigin is originOver for the leaseholder's replica.
+func (t *tenure) ownOrigin() uint64 {
+	if t.isOwnForked() {
+		return afterAllEpochs
+	}
+	return t.originOver(t.shard.epoch)
 }
 
 // beginHistory notes that the shard begins without its in-sync replicas, and goes on from those with an epoch.

@@ -89,6 +89,7 @@ func (d *durableNotes) restoreEpochs(notes map[string][]byte) (deletions map[str
 			continue
 		}
 		sh.epoch = epochOf(&note)
+		sh.usedEpoch = epochOf(note.LastUsed)
 		sh.restore()
 	}
 	return deletions

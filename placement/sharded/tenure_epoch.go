@@ -55,7 +55,7 @@ func (sh *shard) setEpoch(e epoch) error {
 	if e.group == sh.epoch.group && !sh.epoch.isBefore(e) {
 		return nil
 	}
-	if err := sh.s.disk.noteEpoch(sh.number, e); err != nil {
+	if err := sh.s.disk.noteEpoch(sh.number, e, sh.usedEpoch); err != nil {
 		return err
 	}
 	sh.mu.Lock()
@@ -63,6 +63,9 @@ func (sh *shard) setEpoch(e epoch) error {
 	sh.epoch = e
 	if sh.firstEpoch.group != e.group { // the zero epoch has no group
 		sh.firstEpoch = e
+	}
+	if e == (epoch{}) {
+		sh.usedEpoch = e
 	}
 	return nil
 }

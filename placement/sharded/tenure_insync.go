@@ -24,6 +24,10 @@ type inSyncSet struct {
 	state epochState
 	// changes is the number of the last change that a replica must have before it may store the epoch.
 	changes uint64
+	// confirmedBefore is the number of the last change that an earlier epoch stands for.
+	confirmedBefore uint64
+	// isUseNoted is true once the leaseholder has begun to note that its replica has used the epoch (store_forked.go).
+	isUseNoted bool
 	// madeAt is when the epoch was offered.
 	madeAt time.Time
 	// isStored is true once the leaseholder's own replica has stored the epoch durably.
@@ -150,6 +154,7 @@ func (t *tenure) reviewSet(top *topology) {
 			set.state = epochDue
 		}
 	}
+	t.noteOwnUse()
 	if t.isEpochOld(top.now) {
 		set.state = epochDue
 	}
@@ -263,6 +268,11 @@ func (t *tenure) offerEpoch(top *topology) {
 	set.epoch = e
 	set.state = epochOffered
 	set.changes = sh.Changes
+	set.confirmedBefore = sh.Changes
+	if t.isServing() {
+		set.confirmedBefore = t.confirmed
+	}
+	set.isUseNoted = false
 	set.madeAt = top.now
 	set.isStored = false
 	// Note that the replica has all confirmed changes, which holds until the count of gaps in the lease (lapses) rises.
@@ -295,6 +305,7 @@ func (t *tenure) recordEpoch() {
 	set, e := &t.set, t.set.epoch
 	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: t.members(), IsOriginal: t.recordedSet.IsOriginal}
 	record.Superseded = t.history.encodeSuperseded()
+	record.Unheard = t.unheardBy(record.Members)
 	record.OwesReport = t.owesReport
 	record.StoredType = t.s.binding.typeOnDisk()
 	record.Storage = shardedv1.StorageMemory
@@ -314,6 +325,7 @@ func (t *tenure) noteRecorded(record *shardedv1.InSyncSet) {
 	t.set.state = epochRecorded
 	t.evicted = nil
 	t.recordedSet = *record
+	t.history.unheard = record.Unheard
 	t.shard.lastRecorded = record
 	for i, f := range slices.Backward(t.followers) {
 		f.isCurrent = f.staysInSet()

@@ -18,7 +18,8 @@ import "slices"
 //     records an epoch of its own before it serves. That makes all replicas stale that it has not reached, or that an
 //     earlier leaseholder still writes to.
 //  4. A stale replica is overwritten, and never merged (replicate_overwrite.go). So it revives no deleted key, however old
-//     it is. One that the shard has begun without is kept instead (store_abandoned.go).
+//     it is. One that the shard has begun without is kept instead (store_abandoned.go), and so is one whose epoch the
+//     quorum has forgotten (store_forked.go).
 //  5. A replica has one session at a time, and a leaseholder checks its lease after it has opened one. So no message of an
 //     earlier leaseholder takes effect after the next leaseholder has seen the replica.
 //
@@ -114,7 +115,7 @@ func (t *tenure) work(f *follower, top *topology) work {
 		return work{bulk: !f.isPulled || f.isRetryDue(top)}
 	}
 	return work{
-		fresh: f.sent < t.shard.Changes || f.tombstoneHorizon != t.tombstoneHorizon || t.owesEpoch(f),
+		fresh: f.sent < t.shard.Changes || f.tombstoneHorizon != t.tombstoneHorizon || t.owesEpoch(f) || t.owesUse(f),
 		bulk:  f.filled < f.backlogEnd || f.isRetryDue(top) || f.mustPrune(),
 	}
 }
@@ -147,6 +148,7 @@ func (t *tenure) finishBatch(f *follower, b *batch) {
 	if t.owesEpoch(f) && b.sent >= t.set.changes && hasAllKeys {
 		b.Epoch = t.set.epoch.encode()
 	}
+	b.IsEpochUsed = t.owesUse(f)
 	b.Prunes = b.isBulk && b.coversAll && f.mustPrune()
 }
 

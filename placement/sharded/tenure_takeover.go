@@ -91,6 +91,11 @@ func (t *tenure) isCurrent(e epoch) bool {
 	return e.group == t.floor.group && !e.isBefore(t.floor)
 }
 
+// hasShownCurrent reports whether a follower has responded with a replica that has all confirmed changes.
+func (t *tenure) hasShownCurrent(f *follower) bool {
+	return f.session != 0 && t.isCurrent(epochOf(f.state.Epoch)) && !f.isForked()
+}
+
 // surveyResult is what the followers have said about their replicas so far.
 type surveyResult struct {
 	current []*follower
@@ -103,7 +108,7 @@ type surveyResult struct {
 func (t *tenure) tallySurvey(top *topology) (result surveyResult) {
 	for _, f := range t.followers {
 		switch {
-		case f.session != 0 && t.isCurrent(epochOf(f.state.Epoch)):
+		case t.hasShownCurrent(f):
 			result.current = append(result.current, f)
 		case f.session == 0 && t.needsSession(f, top):
 			result.lacksResponses = true
@@ -121,7 +126,8 @@ func (t *tenure) survey(top *topology) {
 	current := result.current
 	mayWaitLonger := top.now.Sub(t.surveyedSince) < top.timing.surveyPatience()
 	isEqual := func(f *follower) bool { return f.state.IsEqual }
-	if t.isCurrent(t.shard.epoch) || slices.ContainsFunc(current, isEqual) {
+	isOwnCurrent := t.isCurrent(t.shard.epoch) && !t.isOwnForked()
+	if isOwnCurrent || slices.ContainsFunc(current, isEqual) {
 		t.isInSync = true
 	}
 	t.waitReason = ""
@@ -144,7 +150,7 @@ func (t *tenure) survey(top *topology) {
 
 // fetch begins to overwrite the leaseholder's stale replica with that of a follower.
 func (t *tenure) fetch(source *follower) {
-	if err := t.shard.checkAbandoned(t.originOver(t.shard.epoch)); err != nil {
+	if err := t.shard.checkAbandoned(t.ownOrigin()); err != nil {
 		return // the member withdraws, and so loses the shard
 	}
 	t.pull(phaseFetching, []*follower{source})
@@ -378,7 +384,7 @@ func (t *tenure) yieldsTo(f *follower) bool {
 // takes another epoch, and so is only done for a replica that may have confirmed changes that the others lack.
 func (t *tenure) gatherLatecomers() {
 	for _, f := range t.followers {
-		isLatecomer := f.role == roleIdle && f.session != 0 && t.isCurrent(epochOf(f.state.Epoch))
+		isLatecomer := f.role == roleIdle && t.hasShownCurrent(f)
 		isWanted := t.set.epoch == epoch{} || t.mayBeAhead(f.member.ID)
 		if isLatecomer && isWanted {
 			t.set.state = epochDue

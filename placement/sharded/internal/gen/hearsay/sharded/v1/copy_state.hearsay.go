@@ -30,6 +30,8 @@ type CopyState struct {
 	AppliedSpan uint64
 	// With Sync.has_set: the first epoch of that group that the present process has stored.
 	FirstEpoch *Epoch
+	// As Epoch.last_used.
+	UsedEpoch *Epoch
 
 	unknown wire.Unknown
 }
@@ -122,6 +124,14 @@ func (m *CopyState) GetFirstEpoch() *Epoch {
 	return nil
 }
 
+// GetUsedEpoch returns UsedEpoch, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetUsedEpoch() *Epoch {
+	if m != nil {
+		return m.UsedEpoch
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *CopyState) String() string {
 	return wire.Text(m)
@@ -170,6 +180,9 @@ func (m *CopyState) Size() int {
 	}
 	if m.FirstEpoch != nil {
 		n += 2 + wire.SizeBytes(m.FirstEpoch.Size())
+	}
+	if m.UsedEpoch != nil {
+		n += 2 + wire.SizeBytes(m.UsedEpoch.Size())
 	}
 	return n
 }
@@ -245,6 +258,12 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 		b = append(b, 0x92, 0x03, 0)
 		start := len(b)
 		b = m.FirstEpoch.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
+	if m.UsedEpoch != nil {
+		b = append(b, 0x9a, 0x03, 0)
+		start := len(b)
+		b = m.UsedEpoch.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
@@ -404,7 +423,7 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(56) {
+		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
 		if m.Epoch == nil {
@@ -460,7 +479,7 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(56) {
+		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
 		if m.FirstEpoch == nil {
@@ -472,6 +491,32 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		budget.Leave()
 	} else {
 		m.FirstEpoch = nil
+	}
+	// used_epoch
+	if i+2 < len(b) && b[i] == 0x9a && b[i+1] == 0x03 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(64) {
+			return wire.ErrLimit
+		}
+		if m.UsedEpoch == nil {
+			m.UsedEpoch = new(Epoch)
+		}
+		if err := m.UsedEpoch.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.UsedEpoch = nil
 	}
 	m.unknown.Truncate()
 	if i < len(b) {
@@ -569,7 +614,7 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(56) {
+				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
 				if m.Epoch == nil {
@@ -609,13 +654,39 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(56) {
+				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
 				if m.FirstEpoch == nil {
 					m.FirstEpoch = new(Epoch)
 				}
 				if err := m.FirstEpoch.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
+		case 0x19a:
+			// used_epoch
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.UsedEpoch != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.UsedEpoch.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(64) {
+					return wire.ErrLimit
+				}
+				if m.UsedEpoch == nil {
+					m.UsedEpoch = new(Epoch)
+				}
+				if err := m.UsedEpoch.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
@@ -673,6 +744,9 @@ func (m *CopyState) Equal(o *CopyState) bool {
 	if (m.FirstEpoch == nil) != (o.FirstEpoch == nil) || m.FirstEpoch != nil && !m.FirstEpoch.Equal(o.FirstEpoch) {
 		return false
 	}
+	if (m.UsedEpoch == nil) != (o.UsedEpoch == nil) || m.UsedEpoch != nil && !m.UsedEpoch.Equal(o.UsedEpoch) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -704,6 +778,7 @@ func (m *CopyState) CopyFrom(o *CopyState) {
 	c.Buckets = slices.Clone(o.Buckets)
 	c.AppliedSpan = o.AppliedSpan
 	c.FirstEpoch = o.FirstEpoch.Clone()
+	c.UsedEpoch = o.UsedEpoch.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -18,6 +18,8 @@ type Epoch struct {
 	Number uint64
 	// The fencing token with which a holder last began the shard without its data, or 0.
 	Origin uint64
+	// Only in the note: the last recorded epoch in which the copy has had changes.
+	LastUsed *Epoch
 
 	unknown wire.Unknown
 }
@@ -54,6 +56,14 @@ func (m *Epoch) GetOrigin() uint64 {
 	return 0
 }
 
+// GetLastUsed returns LastUsed, or the zero value if it is absent or m is nil.
+func (m *Epoch) GetLastUsed() *Epoch {
+	if m != nil {
+		return m.LastUsed
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Epoch) String() string {
 	return wire.Text(m)
@@ -81,6 +91,9 @@ func (m *Epoch) Size() int {
 	}
 	if m.Origin != 0 {
 		n += 1 + wire.SizeVarint(m.Origin)
+	}
+	if m.LastUsed != nil {
+		n += 1 + wire.SizeBytes(m.LastUsed.Size())
 	}
 	return n
 }
@@ -118,6 +131,12 @@ func (m *Epoch) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
+	}
+	if m.LastUsed != nil {
+		b = append(b, 0x2a, 0)
+		start := len(b)
+		b = m.LastUsed.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -198,6 +217,32 @@ func (m *Epoch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Origin = 0
 	}
+	// last_used
+	if i+1 < len(b) && b[i] == 0x2a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(64) {
+			return wire.ErrLimit
+		}
+		if m.LastUsed == nil {
+			m.LastUsed = new(Epoch)
+		}
+		if err := m.LastUsed.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.LastUsed = nil
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -245,6 +290,32 @@ func (m *Epoch) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Origin = v
+		case 0x2a:
+			// last_used
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.LastUsed != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.LastUsed.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(64) {
+					return wire.ErrLimit
+				}
+				if m.LastUsed == nil {
+					m.LastUsed = new(Epoch)
+				}
+				if err := m.LastUsed.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -277,6 +348,9 @@ func (m *Epoch) Equal(o *Epoch) bool {
 	if m.Origin != o.Origin {
 		return false
 	}
+	if (m.LastUsed == nil) != (o.LastUsed == nil) || m.LastUsed != nil && !m.LastUsed.Equal(o.LastUsed) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -301,6 +375,7 @@ func (m *Epoch) CopyFrom(o *Epoch) {
 	c.Fence = o.Fence
 	c.Number = o.Number
 	c.Origin = o.Origin
+	c.LastUsed = o.LastUsed.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -27,6 +27,8 @@ type InSyncSet struct {
 	Superseded []Epoch
 	// Whether the shard has begun without its data, and the next holder must report that, because this one may not have.
 	OwesReport bool
+	// The members that a takeover has left out of the set without having heard them, the latest last.
+	Unheard []Unheard
 
 	unknown wire.Unknown
 }
@@ -95,6 +97,14 @@ func (m *InSyncSet) GetOwesReport() bool {
 	return false
 }
 
+// GetUnheard returns Unheard, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetUnheard() []Unheard {
+	if m != nil {
+		return m.Unheard
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m InSyncSet) String() string {
 	return wire.Text(&m)
@@ -134,6 +144,9 @@ func (m *InSyncSet) Size() int {
 	}
 	if m.OwesReport {
 		n += 3
+	}
+	for i := range m.Unheard {
+		n += 2 + wire.SizeBytes(m.Unheard[i].Size())
 	}
 	return n
 }
@@ -191,6 +204,12 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 	}
 	if m.OwesReport {
 		b = append(b, 0xb8, 0x01, 1)
+	}
+	for i := range m.Unheard {
+		b = append(b, 0xc2, 0x01, 0)
+		start := len(b)
+		b = m.Unheard[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -250,7 +269,7 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(56) {
+		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
 		if m.Epoch == nil {
@@ -342,12 +361,12 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(56) {
+		if !budget.EnterItem(64) {
 			return wire.ErrLimit
 		}
 		k := len(m.Superseded)
 		if k == cap(m.Superseded) {
-			m.Superseded = wire.Grow(m.Superseded, b[start:], 0xb2, 56, budget)
+			m.Superseded = wire.Grow(m.Superseded, b[start:], 0xb2, 64, budget)
 		}
 		m.Superseded = m.Superseded[:k+1]
 		if err := m.Superseded[k].UnmarshalWithin(s, budget); err != nil {
@@ -367,6 +386,34 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.OwesReport = v != 0
 	} else {
 		m.OwesReport = false
+	}
+	// unheard
+	m.Unheard = m.Unheard[:0]
+	for i+2 < len(b) && b[i] == 0xc2 && b[i+1] == 0x01 {
+		start := i
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(48) {
+			return wire.ErrLimit
+		}
+		k := len(m.Unheard)
+		if k == cap(m.Unheard) {
+			m.Unheard = wire.Grow(m.Unheard, b[start:], 0xc2, 48, budget)
+		}
+		m.Unheard = m.Unheard[:k+1]
+		if err := m.Unheard[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
 	}
 	m.unknown.Truncate()
 	if i < len(b) {
@@ -409,7 +456,7 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(56) {
+				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
 				if m.Epoch == nil {
@@ -467,12 +514,12 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(56) {
+			if !budget.EnterItem(64) {
 				return wire.ErrLimit
 			}
 			k := len(m.Superseded)
 			if k == cap(m.Superseded) {
-				m.Superseded = wire.Grow(m.Superseded, b[start:], 0xb2, 56, budget)
+				m.Superseded = wire.Grow(m.Superseded, b[start:], 0xb2, 64, budget)
 			}
 			m.Superseded = m.Superseded[:k+1]
 			if err := m.Superseded[k].UnmarshalWithin(s, budget); err != nil {
@@ -486,6 +533,24 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.OwesReport = v != 0
+		case 0xc2:
+			// unheard
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(48) {
+				return wire.ErrLimit
+			}
+			k := len(m.Unheard)
+			if k == cap(m.Unheard) {
+				m.Unheard = wire.Grow(m.Unheard, b[start:], 0xc2, 48, budget)
+			}
+			m.Unheard = m.Unheard[:k+1]
+			if err := m.Unheard[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -535,6 +600,14 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 	if m.OwesReport != o.OwesReport {
 		return false
 	}
+	if len(m.Unheard) != len(o.Unheard) {
+		return false
+	}
+	for i := range m.Unheard {
+		if !m.Unheard[i].Equal(&o.Unheard[i]) {
+			return false
+		}
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -566,6 +639,10 @@ func (m *InSyncSet) CopyFrom(o *InSyncSet) {
 		c.Superseded[i].CopyFrom(&o.Superseded[i])
 	}
 	c.OwesReport = o.OwesReport
+	c.Unheard = slices.Clone(o.Unheard)
+	for i := range o.Unheard {
+		c.Unheard[i].CopyFrom(&o.Unheard[i])
+	}
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

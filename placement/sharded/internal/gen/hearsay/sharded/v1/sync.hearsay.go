@@ -62,6 +62,8 @@ type Sync struct {
 	// With overwrites or is_dismissal: the holder's Epoch.origin, or 0 if the copy has nothing worth keeping. A copy from before it
 	// refuses the message, unless it belongs to a cache.
 	Origin uint64
+	// The quorum has recorded the member's epoch, and the shard has changed since. The member is to note that in Epoch.last_used.
+	IsEpochUsed bool
 	// Whether the copy is stale, and no change waits for it. A member that is short of space may then refuse the entries.
 	IsCatchingUp bool
 
@@ -268,6 +270,14 @@ func (m *Sync) GetOrigin() uint64 {
 	return 0
 }
 
+// GetIsEpochUsed returns IsEpochUsed, or the zero value if it is absent or m is nil.
+func (m *Sync) GetIsEpochUsed() bool {
+	if m != nil {
+		return m.IsEpochUsed
+	}
+	return false
+}
+
 // GetIsCatchingUp returns IsCatchingUp, or the zero value if it is absent or m is nil.
 func (m *Sync) GetIsCatchingUp() bool {
 	if m != nil {
@@ -366,6 +376,9 @@ func (m *Sync) Size() int {
 	}
 	if m.Origin != 0 {
 		n += 2 + wire.SizeVarint(m.Origin)
+	}
+	if m.IsEpochUsed {
+		n += 3
 	}
 	if m.IsCatchingUp {
 		n += 3
@@ -518,6 +531,9 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0xe0, 0x03), v)
 		}
+	}
+	if m.IsEpochUsed {
+		b = append(b, 0xe8, 0x03, 1)
 	}
 	if m.IsCatchingUp {
 		b = append(b, 0xb0, 0x04, 1)
@@ -818,7 +834,7 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(56) {
+		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
 		if m.Epoch == nil {
@@ -931,6 +947,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Origin = v
 	} else {
 		m.Origin = 0
+	}
+	// is_epoch_used
+	if i+2 < len(b) && b[i] == 0xe8 && b[i+1] == 0x03 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsEpochUsed = v != 0
+	} else {
+		m.IsEpochUsed = false
 	}
 	// is_catching_up
 	if i+2 < len(b) && b[i] == 0xb0 && b[i+1] == 0x04 {
@@ -1117,7 +1146,7 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(56) {
+				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
 				if m.Epoch == nil {
@@ -1188,6 +1217,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Origin = v
+		case 0x1e8:
+			// is_epoch_used
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsEpochUsed = v != 0
 		case 0x230:
 			// is_catching_up
 			var v uint64
@@ -1305,6 +1341,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.Origin != o.Origin {
 		return false
 	}
+	if m.IsEpochUsed != o.IsEpochUsed {
+		return false
+	}
 	if m.IsCatchingUp != o.IsCatchingUp {
 		return false
 	}
@@ -1362,6 +1401,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 		c.Lost[i].CopyFrom(&o.Lost[i])
 	}
 	c.Origin = o.Origin
+	c.IsEpochUsed = o.IsEpochUsed
 	c.IsCatchingUp = o.IsCatchingUp
 	c.unknown = o.unknown.Clone()
 	*m = c

@@ -326,7 +326,7 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(136) {
+		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
 		if m.State == nil {
@@ -567,7 +567,7 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(136) {
+				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
 				if m.State == nil {
