@@ -222,7 +222,9 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 	n.core.AdvertiseStoredGroup(n.cfg.DataDir, nil)
-	discard.Serve(n.core)
+	if !n.cfg.Observer {
+		discard.Serve(n.core)
+	}
 	if err := n.seeds.Begin(ctx); err != nil {
 		return err
 	}

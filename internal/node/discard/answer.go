@@ -28,16 +28,16 @@ type responder struct {
 	hasHadPart bool
 }
 
-// Serve makes a node answer. Even without a part, it may be the only one to have seen the adverts of a member that has stopped.
+// Serve makes a member answer. Even without a part, it may be the only one to have seen the adverts of a member that has stopped.
 func Serve(m *nodecore.Machine) {
 	r := nodeapi.Register(m, &responder{witness: witness{machine: m}})
-	_ = m.HandleCalls(methods.Signature{Name: Method}, r.handle) // it fails on an observer, and after the end of the node
+	_ = m.InLoop(func() { m.Methods.HandleBuiltIn(Method, r.handle) }) // a node that has ended answers nothing
 }
 
 // AddPart makes a node answer with a part, until remove is called.
 func AddPart(host nodeapi.Host, node nodeapi.Scheduler, part Part) (remove func()) {
 	r := nodeapi.Library[*responder](host)
-	if r == nil { // the node is a mock
+	if r == nil { // the node is a mock or an observer
 		return func() {}
 	}
 	r.mu.Lock()

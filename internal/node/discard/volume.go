@@ -21,22 +21,22 @@ func volumeIn(m *nodecore.Machine, view *membership.View, member membership.Memb
 		return new(discardv1.Volume)
 	}
 	stored := unlinked.StoredIn(e.State())
-	isWhole := e.ContiguousVersion() >= e.StateVersion()
 	hasLeft := fate == discardv1.FateLeft || fate == discardv1.FateLeftWithState
 	switch {
 	case stored.Quorum != 0: // the usual case
-	case fate == discardv1.FateRunning, !isWhole: // its adverts may be on their way
+	case fate == discardv1.FateRunning, !e.HasSeenState(): // its adverts may be on their way
 		return new(discardv1.Volume)
 	case stored.HasQuorum && hasBeenLarge(view):
 		stored.Quorum = quorumOfRunning(m, view)
-	case hasLeft: // these were its last adverts, so it has never joined a quorum
+	case hasLeft && e.ContiguousVersion() == e.StateVersion(): // by its last advert, it has never joined a quorum
 		stored.HasQuorum = false
 	}
+	mayHaveMissedFile := fate != discardv1.FateRunning && !e.HasSeenState()
 	return &discardv1.Volume{
 		IsSeen:          true,
 		HasQuorum:       stored.HasQuorum,
 		Quorum:          stored.Quorum,
-		HasClusterState: stored.HasClusterState || !isWhole && fate != discardv1.FateRunning,
+		HasClusterState: stored.HasClusterState || mayHaveMissedFile,
 	}
 }
 

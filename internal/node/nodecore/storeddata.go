@@ -36,14 +36,14 @@ func (m *Machine) InLoop(f func()) error {
 	})
 }
 
-// LackingState returns those of some members that have published state which this node does not have in full. It waits for the
+// LackingState returns those of some members that have published state which this node has never had in full. It waits for the
 // loop, and returns them all after the end of the node.
 func (m *Machine) LackingState(ids []string) []string {
 	lacking := slices.Clone(ids)
 	_ = m.InLoop(func() {
 		lacking = slices.DeleteFunc(lacking, func(id string) bool {
 			e := m.Coordinator.Table().LookupID(id)
-			return e == nil || e.ContiguousVersion() >= e.StateVersion()
+			return e == nil || e.HasSeenState()
 		})
 	})
 	return lacking

@@ -27,6 +27,8 @@ type Entry struct {
 	// mark is the argument of the last call of TryMark.
 	mark    uint32
 	isHeard bool
+	// hasHadWholeState is true if state has had all known writes at some time.
+	hasHadWholeState bool
 	// stateBytes is the part of Table.stateBytes that belongs to the node.
 	stateBytes uint32
 	// accused is nil if there are no accusations.

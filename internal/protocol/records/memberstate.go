@@ -34,6 +34,13 @@ func (e *Entry) ContiguousVersion() uint64 {
 // HasStateGap reports whether the node is live and the table holds its state only in part.
 func (e *Entry) HasStateGap() bool { return e.Live() && e.ContiguousVersion() < e.stateVersion }
 
+// HasSeenState reports whether the table holds the state of the node, apart from writes that came after it had all. A node that stops
+// often leaves such writes behind.
+func (e *Entry) HasSeenState() bool {
+	hasHadAll := e.state != nil && e.hasHadWholeState
+	return hasHadAll || e.ContiguousVersion() >= e.stateVersion
+}
+
 // stateRoom returns how many bytes the state of another node may take. Half of
 // TableConfig.StateMemory is reserved for nodes that have sent an envelope. A member can
 // therefore not use up the memory with the state of nodes that it has invented.
@@ -55,6 +62,7 @@ func (t *Table) ApplyState(e *Entry, d *state.Delta, out []state.Change) ([]stat
 	room, result := t.stateRoom(e), state.Result{Refused: len(d.Changes), ExceedsLimit: true}
 	if e.state == nil && room > 0 {
 		e.state = state.NewStore(state.Config{Owner: e.key, Generation: uint64(e.generation)})
+		e.hasHadWholeState = false
 	}
 	if e.state != nil && e.state.Bytes() > AsideBytes && e.state.Restarts(d) {
 		t.aside.set(e.key, e.state.Clone(), t.cfg.StateMemory-t.stateBytes)
@@ -67,6 +75,7 @@ func (t *Table) ApplyState(e *Entry, d *state.Delta, out []state.Change) ([]stat
 		latest = max(latest, e.state.LatestVersion())
 	}
 	t.UpdateStateVersion(e, latest)
+	e.hasHadWholeState = e.HasSeenState()
 	return out, result
 }
 
