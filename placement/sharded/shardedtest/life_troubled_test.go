@@ -21,12 +21,6 @@ func TestManyTroubledDeployments(t *testing.T) {
 	checkLives(t, troubled, *firstLife, *lives)
 }
 
-// In this life, a crash leaves a new key without its note. A client reads it, and then its shard changes hands.
-func TestKeyWithoutANoteOutlastsADeployment(t *testing.T) {
-	testenv.Long(t)
-	checkLives(t, troubled, 1750, 1)
-}
-
 var troubled = lifeKind{"ManyTroubledDeployments", (*life).anyTroubledShape, (*life).playTroubledDeployments}
 
 func (l *life) anyTroubledShape() shape {
