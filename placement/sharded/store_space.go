@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -248,14 +249,37 @@ func growthOf(e keyindex.Entry, size int) int {
 	return size - e.Size
 }
 
-// beginReceiving returns an error if the entries for a stale replica may take the second half of the reserve. Otherwise it counts the
-// bytes that they add, until endReceiving. An in-sync replica refuses nothing, because the deletions of its shard would wait too.
-func (g *spaceGuard) beginReceiving(message *shardedv1.Sync) (growth int64, err error) {
-	m := g.latest.Load()
-	if m == nil || !message.IsCatchingUp || message.Shard >= uint32(len(g.s.all)) {
+var errNoRoom = errors.New("no room for the entries")
+
+// beginReceiving is beginCatchingUp for a message of a leaseholder. An in-sync replica refuses nothing, because the deletions of its
+// shard would wait too.
+func (g *spaceGuard) beginReceiving(m *shardedv1.Sync) (growth int64, err error) {
+	if !m.IsCatchingUp || m.Shard >= uint32(len(g.s.all)) {
 		return 0, nil
 	}
-	growth = g.s.all[message.Shard].growthBy(message.Entries)
+	return g.beginCatchingUp(g.s.all[m.Shard], m.Entries)
+}
+
+// beginPulling is beginCatchingUp for the entries that a leaseholder has pulled from a follower.
+func (f *follower) beginPulling(entries []shardedv1.ShardEntry) (growth int64, err error) {
+	f.shard.mu.Lock()
+	isStale := f.tenure.phase == phaseFetching
+	f.silentSince = time.Time{} // it has responded, whatever becomes of the entries
+	f.shard.mu.Unlock()
+	if !isStale {
+		return 0, nil
+	}
+	return f.s.space.beginCatchingUp(f.shard, entries)
+}
+
+// beginCatchingUp returns errNoRoom if the entries for a stale replica may take the second half of the reserve. Otherwise it counts the
+// bytes that they add, until endReceiving.
+func (g *spaceGuard) beginCatchingUp(sh *shard, entries []shardedv1.ShardEntry) (growth int64, err error) {
+	m := g.latest.Load()
+	if m == nil {
+		return 0, nil
+	}
+	growth = sh.growthBy(entries)
 	all := g.receiving.Add(growth)
 	// Until the member is short, a single message always passes, so that even a tiny volume gets that far, and is reported.
 	isAlone := all == growth && !m.isShort
@@ -263,7 +287,7 @@ func (g *spaceGuard) beginReceiving(message *shardedv1.Sync) (growth int64, err 
 		return growth, nil
 	}
 	g.endReceiving(growth)
-	return 0, fmt.Errorf("the disk of %s has no room for the entries", g.s.node.ID())
+	return 0, fmt.Errorf("the disk of %s has %w", g.s.node.ID(), errNoRoom)
 }
 
 func (g *spaceGuard) endReceiving(growth int64) { g.receiving.Add(-growth) }

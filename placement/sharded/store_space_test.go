@@ -202,6 +202,25 @@ func TestSmallVolumeDoesNotStopTheOthersAndReturns(t *testing.T) {
 	}
 }
 
+// After a start of all, the small member gets the leases of shards whose data it lacks. If the others are full too, it cannot leave.
+func TestStaleLeaseholderLeavesSpaceAndYieldsItsShards(t *testing.T) {
+	testenv.Slow(t)
+	for _, others := range []int64{largeVolume, 4 * smallVolume} {
+		c := deployMapOnVolumes(t, smallVolume, others, others)
+		results := c.putBulky(400, 20, 0)
+		for range 2 {
+			c.run(10 * time.Second)
+			forAll(c.hosts, (*sim.Node).Restart)
+			c.run(30 * time.Second)
+			for i, err := range results {
+				if err == nil {
+					c.want(bulkyKey(i), bulkyValue)
+				}
+			}
+		}
+	}
+}
+
 func TestTwoSmallVolumesOfThreeStopTheGrowth(t *testing.T) {
 	c := deployMapOnVolumes(t, smallVolume, smallVolume, largeVolume)
 	results := c.putBulky(200, 20, 0)

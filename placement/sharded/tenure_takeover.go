@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -370,11 +371,14 @@ func (t *tenure) finishFetching(top *topology) {
 	}
 }
 
-// yieldsTo reports whether a stale leaseholder tells its source that it has all changes, because some keys cannot be fetched.
-// The source then becomes ready, gets the shard from the placement, and can serve the other keys.
+// yieldsTo reports whether a stale leaseholder tells its source that it has all changes, because it has no room for them, or some keys
+// cannot be fetched. The source then becomes ready, gets the shard from the placement, and can serve the other keys.
 func (t *tenure) yieldsTo(f *follower) bool {
 	if t.phase != phaseFetching || t.mayLackData {
 		return false
+	}
+	if errors.Is(f.problem, errNoRoom) {
+		return true
 	}
 	hasWaited := t.s.node.Now().Sub(t.surveyedSince) > t.s.timing.surveyPatience()
 	return hasWaited && f.isPulled && len(f.lackingKeys()) > 0
