@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 
@@ -114,12 +115,19 @@ func notRunning(address string, err error) error {
 			return fmt.Errorf("no agent is running at the usual address, but this host has other admin sockets\n%w", err)
 		}
 	}
-	hidden := "if another user runs it, use sudo"
-	if os.Getuid() == 0 {
-		hidden = "if systemd runs it, give its unit RuntimeDirectory=hearsay"
-	}
 	return fmt.Errorf("no agent is running here: start it with \"%s\", or start your Go service; %s; or give its address with -admin\n%w",
-		start, hidden, err)
+		start, hiddenAgentRemedy(runtime.GOOS, os.Getuid()), err)
+}
+
+// hiddenAgentRemedy says how a user reaches an agent that runs, but not at that user's default address.
+func hiddenAgentRemedy(system string, user int) string {
+	switch {
+	case system == "windows":
+		return "if another user runs it, run the command as that user; for an agent of 0.6, give -admin tcp://127.0.0.1:7946"
+	case user == 0:
+		return "if systemd runs it, give its unit RuntimeDirectory=hearsay"
+	}
+	return "if another user runs it, use sudo"
 }
 
 // withAddresses adds a line with addresses to an error, if there are any.
