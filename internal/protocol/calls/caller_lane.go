@@ -41,7 +41,7 @@ type lane struct {
 	// fetchFragments is the moving average of the number of further fragments in a response.
 	fetchFragments int
 	// wantedCredit is how many further fragments the receiver should be allowed to send unasked (congestion_credit.go). It
-	// covers the recent responses with a margin of 50%.
+	// covers the recent responses with a margin of 50%. It is 0 until one had several fragments.
 	wantedCredit uint32
 	// pushTime is the receiver's estimate of how long the link will be busy with the responses that it is now pushing
 	// unfragmented (whole_response.go).

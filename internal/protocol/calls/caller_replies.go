@@ -330,5 +330,7 @@ func (c *Caller) noteResponseSize(d *delivery, m *hearsayv1.AppMessage) {
 	l.replyBytes += (min(len(m.Payload), c.cfg.FragmentBytes) - l.replyBytes) / 8
 	l.usualPushTime = (l.usualPushTime + d.pushTime) / 2
 	l.fetchFragments = (l.fetchFragments + int(furtherFragments)) / 2
-	l.wantedCredit = max(l.wantedCredit/2, furtherFragments*3/2)
+	if furtherFragments > 0 || l.wantedCredit > 0 {
+		l.wantedCredit = max(l.wantedCredit/2, furtherFragments*3/2, minCredit)
+	}
 }

@@ -16,6 +16,10 @@ import (
 // request, so a request carries credit only if its last fragment leaves this many bytes free.
 const creditBytes = 4
 
+// minCredit is what a method wants once a response had several fragments. The sizes of small responses often vary by more than
+// the usual margin.
+const minCredit = 4
+
 // creditPauseIntervals is for how many probe intervals a caller gives no credit after it has lost a part of a large response.
 // The queue of its link may be too short for bursts.
 const creditPauseIntervals = 30

@@ -57,6 +57,17 @@ func TestExpectedResponseTakesOneRoundTripInAnyOrder(t *testing.T) {
 	}
 }
 
+func TestResponsesOfAFewFragmentsTakeOneRoundTripWhateverCameBefore(t *testing.T) {
+	w, size := newFarWorld(1, 0), 0
+	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, payloadOf(size), false) }
+	for i, fragments := range []int{2, 1, 1, 1, 2, 1, 4, 1, 3} {
+		size = fragments * fragmentBytes
+		if took := w.fetch(t, size); i > 0 && took > farTrip {
+			t.Errorf("response %d has %d fragments, and takes %v", i, fragments, took)
+		}
+	}
+}
+
 func TestReceiverThatIgnoresCreditIsAsked(t *testing.T) {
 	w := newFarWorld(1, 10_000)
 	w.travel = func(m *message) (time.Duration, bool) {
