@@ -32,6 +32,9 @@ func (s *Service) openDisk(store DurableStore) error {
 	if batched, ok := store.(BatchStore); ok {
 		s.disk.committer = s.newCommitter(batched)
 	}
+	if s.isMap && s.disk.files != nil {
+		s.disk.files.ExpectCommits()
+	}
 	s.space.measure()
 	listed, err := disk.List(store, len(s.all), keyNotePrefix)
 	if err != nil {

@@ -28,6 +28,7 @@ type simVolume struct {
 
 func (*simVolume) SetUser(nodeapi.Host)            {}
 func (*simVolume) SkippedUpkeep() (string, string) { return "", "" }
+func (*simVolume) ExpectCommits()                  {}
 
 func (v *simVolume) Space() disk.Space {
 	space := disk.Space{Total: v.bytes}

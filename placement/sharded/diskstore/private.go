@@ -27,6 +27,8 @@ func (f *realFiles) SetUser(process nodeapi.Host) {
 	simulatedUsers.set(f.store, process)
 }
 
+func (f *realFiles) ExpectCommits() { f.store.expectsCommits.Store(true) }
+
 func (f *realFiles) Space() disk.Space {
 	if f.isSimulated.Load() { // a simulation must repeat, whatever else is on the real disk
 		return disk.Space{}

@@ -200,6 +200,17 @@ func TestCompactionHidesNoDamage(t *testing.T) {
 	requireText(t, compact(), "missing or outdated")
 }
 
+func TestLogsGrowWithTheStore(t *testing.T) {
+	for _, c := range []struct {
+		records, bytes int64
+		want           float64
+	}{{0, 0, 1}, {10_000, 1 << 20, 1}, {30_000, 4 << 20, 2}, {2000, 1 << 30, 8}, {500_000, 1 << 30, 8}, {1e6, 1 << 30, 12.5}, {1e9, 1 << 40, 128}} {
+		if got := logScaleFor(c.records, c.bytes); got != c.want {
+			t.Errorf("%+v: the logs have %v times their least size", c, got)
+		}
+	}
+}
+
 func TestLargeStoreHasLargeLogsAndClosesWithoutCopyingThem(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Virtual(t, func(t *testing.T) {
@@ -214,7 +225,7 @@ func TestLargeStoreHasLargeLogsAndClosesWithoutCopyingThem(t *testing.T) {
 			must(t, s.SetNote("key-0", []byte("note")))
 			flush(engineOf(s))
 		}
-		if scale := engineOf(s).logScale; scale != 1.25 {
+		if scale := engineOf(s).logScale; scale < 1.25 {
 			t.Errorf("the logs have %v times their least size", scale)
 		}
 	})

@@ -108,6 +108,8 @@ func TestStoreAgreesWithAMap(t *testing.T) {
 	for life := range 8 {
 		s := open(t, dir)
 		must(t, readAll(t, s, committed))
+		expectsCommits := life%4 >= 2
+		s.expectsCommits.Store(expectsCommits)
 		current, running, next := maps.Clone(committed), map[string][]byte{}, map[string][]byte{}
 		commit := func() {
 			must(t, s.Commit(sharded.Batch{Data: running, Notes: running}))
@@ -117,7 +119,7 @@ func TestStoreAgreesWithAMap(t *testing.T) {
 		for range 150 {
 			key, value := keys[random.IntN(len(keys))], values[random.IntN(len(values))]
 			must(t, s.Load(key, value))
-			if !isSame(current[key], value) {
+			if expectsCommits || !isSame(current[key], value) {
 				current[key], next[key] = value, value
 			}
 			if random.IntN(8) == 0 {
@@ -127,7 +129,10 @@ func TestStoreAgreesWithAMap(t *testing.T) {
 				if got, err := s.Save(key); err != nil || !isSame(got, current[key]) {
 					t.Fatalf("%.20q is %.20q, want %.20q; error %v", key, got, current[key], err)
 				}
-				if _, ok := s.uncommitted[key]; ok && isSame(current[key], committed[key]) {
+				_, isRunning := running[key]
+				_, isNext := next[key]
+				awaitsCommit := expectsCommits && (isRunning || isNext)
+				if _, ok := s.uncommitted[key]; ok && !awaitsCommit && isSame(current[key], committed[key]) {
 					t.Fatalf("the committed value of %.20q stays in memory", key)
 				}
 			}

@@ -188,6 +188,7 @@ type volume struct{ host *host }
 
 func (volume) SetUser(nodeapi.Host)            {}
 func (volume) SkippedUpkeep() (string, string) { return "", "" }
+func (volume) ExpectCommits()                  {}
 
 func (v volume) Space() storedisk.Space {
 	space := storedisk.Space{Total: 1 << 30, Free: 1 << 29}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 )
 
 // Batch is a group of writes that become durable together. It converts to sharded.Batch. A nil value is a deletion.
@@ -98,6 +99,7 @@ func (c *commit) isFull() bool { return c.writes >= fullCommitWrites || c.bytes 
 
 // run commits batches until no writes are left.
 func (c *Committer) run() {
+	stacks.Grow()
 	for running := c.take(); running != nil; running = c.take() {
 		err := c.Commit(running.Batch)
 		if err != nil {

@@ -13,6 +13,8 @@ type Files interface {
 	SetUser(process nodeapi.Host)
 	// SkippedUpkeep says why a compaction has failed, and what to do. Both are empty if none has. It never waits for the disk.
 	SkippedUpkeep() (problem, remedy string)
+	// ExpectCommits promises that a commit follows each Load. The store then need not read a key to learn whether it has changed.
+	ExpectCommits()
 	// Space measures the store and its volume. It may wait for the disk.
 	Space() Space
 }
