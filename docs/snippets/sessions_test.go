@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log"
 	"os"
 	"path/filepath"
 	"testing"
@@ -49,6 +50,16 @@ func isLoggedIn(ctx context.Context, sessions *sharded.Map[Session], token strin
 	return err == nil, err
 }
 
+func logInAll(ctx context.Context, sessions *sharded.Map[Session], byToken map[string]*Session) error {
+	err := sessions.PutMany(ctx, byToken, 24*time.Hour)
+	if failed, ok := errors.AsType[sharded.KeyErrors](err); ok {
+		for token, err := range failed {
+			log.Printf("%s may not be logged in: %v", byToken[token].Value, err)
+		}
+	}
+	return err
+}
+
 func logOutEverywhere(ctx context.Context, sessions *sharded.Map[Session], user string) error {
 	for item, err := range sessions.All(ctx) {
 		if err == nil && item.Value.Value == user {
@@ -79,8 +90,9 @@ func TestSessionsSurviveRestartsOfAllAndAPartition(t *testing.T) {
 	s, ctx := startSite(t), context.Background()
 	a, b, c := s.Node("n0"), s.Node("n1"), s.Node("n2")
 	s.must(s.on(a, func() error {
-		return errors.Join(logIn(ctx, s.maps[a], "t1", "ada"), logIn(ctx, s.maps[a], "t2", "bob"))
+		return errors.Join(logIn(ctx, s.maps[a], "t1", "ada"), logInAll(ctx, s.maps[a], map[string]*Session{"t2": {Value: "bob"}}))
 	}))
+	s.want(b, "t2", true)
 
 	s.Split([]*sim.Node{a})
 	s.must(s.on(b, func() error { return s.maps[b].Delete(ctx, "t2") }))

@@ -85,6 +85,7 @@ package sharded
 //	keyindex            the versions of the keys of one replica
 //	disk                group commit, the space and the speed of a disk, and the listing of a DurableStore
 //	semaphore           the semaphore behind all budgets, and behind the access to a shard
+//	lane                small messages that share a call
 //	transfer            messages that exceed the size of a call
 //	mapfile             the format of an export
 //	keyhttp             HTTP requests as keyed calls

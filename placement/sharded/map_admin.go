@@ -200,7 +200,6 @@ func (c *adminCall[T]) put(ctx context.Context, records []mapsv1.Record) (writte
 	for _, r := range records {
 		err = batch.add(&shardedv1.MapRecord{Key: r.Key, Message: r.Message, Expires: r.Expires}, time.Duration(r.TTL))
 		if err != nil {
-			err = fmt.Errorf("key %.200q: %w", r.Key, err)
 			break
 		}
 	}

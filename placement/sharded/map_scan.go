@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strconv"
@@ -31,12 +32,12 @@ func (s *Service) scannedShard(key string) *shard {
 	return s.all[number]
 }
 
-func (h mapHandlers) scan(ctx context.Context, request []byte) ([]byte, error) {
+func (h mapHandlers) scan(ctx context.Context, key string, request []byte) ([]byte, error) {
 	var scan shardedv1.MapScan
 	if err := scan.Unmarshal(request); err != nil {
 		return nil, err
 	}
-	sh := h.s.scannedShard(calledKey(ctx))
+	sh := h.s.scannedShard(key)
 	if sh == nil || int(scan.Shards) != len(h.s.all) {
 		return nil, fmt.Errorf("%s has %d shards, not %d: use the same Placement.Shards on all members",
 			h.s.node.ID(), len(h.s.all), scan.Shards)
@@ -117,5 +118,5 @@ func (h mapHandlers) storedRecord(key string) (*shardedv1.MapRecord, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key %.200q: %w", key, err)
 	}
-	return &shardedv1.MapRecord{Key: []byte(key), Message: v.Message, Expires: v.Expires}, nil
+	return &shardedv1.MapRecord{Key: []byte(key), Message: bytes.Clone(v.Message), Expires: v.Expires}, nil
 }

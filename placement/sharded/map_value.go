@@ -32,24 +32,27 @@ func encodeValue(v shardedv1.MapValue) []byte {
 	return v.AppendTo(append(make([]byte, 0, 1+v.Size()), valueFormat))
 }
 
+// decodeValue returns a value whose message may point into saved.
 func decodeValue(saved []byte) (v shardedv1.MapValue, err error) {
 	if len(saved) == 0 || saved[0] != valueFormat {
 		return v, errValueFormat
 	}
-	if err := v.Unmarshal(saved[1:]); err != nil {
+	message, rest := cutMessage(saved[1:])
+	if err := v.Unmarshal(rest); err != nil {
 		return v, fmt.Errorf("the data is damaged (%w): replace or delete the key", err)
+	}
+	if len(v.Message) == 0 {
+		v.Message = message
 	}
 	return v, nil
 }
 
 // expiryOfValue returns the time of expiry in a result of Store.Save.
 func expiryOfValue(saved []byte) uint64 {
-	if len(saved) == 0 || saved[0] != valueFormat {
-		return 0
+	v, err := decodeValue(saved)
+	if err != nil {
+		return 0 // so data that cannot be read is kept
 	}
-	var v shardedv1.MapValue
-	_, rest := cutMessage(saved[1:])
-	_ = v.Unmarshal(rest) // an error leaves v empty, so data that cannot be read is kept
 	return v.Expires
 }
 

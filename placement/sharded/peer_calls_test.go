@@ -104,12 +104,14 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 			call := shardedv1.KeyCall{
 				Token: token, Method: "texts/append", Request: textOf("x").AppendTo(nil), Operation: &shardedv1.Operation{Key: []byte("a"), Timeout: 1e6},
 			}
+			batch := shardedv1.KeyBatch{Token: token, Calls: []shardedv1.KeyCall{call}}
 			head := shardedv1.RequestHead{Method: []byte(http.MethodGet), URI: []byte("/keys/a")}
 			request := shardedv1.HTTPCall{Token: token, Operation: call.Operation, Request: &shardedv1.Payload{Head: head.AppendTo(nil)}}
 			return map[string][]byte{
-				syncMethod + keys.instance: (&shardedv1.Piece{Token: token}).AppendTo(nil),
-				keyMethod + keys.instance:  call.AppendTo(nil),
-				httpMethod + keys.instance: request.AppendTo(nil),
+				syncMethod + keys.instance:  (&shardedv1.Piece{Token: token}).AppendTo(nil),
+				keyMethod + keys.instance:   call.AppendTo(nil),
+				batchMethod + keys.instance: batch.AppendTo(nil),
+				httpMethod + keys.instance:  request.AppendTo(nil),
 			}
 		}
 		post := func(path string, body map[string]any) *httptest.ResponseRecorder {
@@ -141,8 +143,8 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 				}
 			}
 		}
-		if got := to.store.text("a"); got != "x" {
-			t.Errorf("the value is %q, want that of the one valid call", got)
+		if got := to.store.text("a"); got != "xx" {
+			t.Errorf("the value is %q, want those of the two valid calls", got)
 		}
 	})
 }
@@ -258,7 +260,7 @@ func FuzzReceive(f *testing.F) {
 // sendAnything sends some bytes as each kind of message. The errors do not matter.
 func sendAnything(n *sim.Node, from, to *Service, input []byte) {
 	ctx, other := n.Context(time.Minute), from.topology.Load().member(to.node.ID())
-	for _, method := range []string{syncMethod, keyMethod, httpMethod, pieceMethod} {
+	for _, method := range []string{syncMethod, keyMethod, batchMethod, httpMethod, pieceMethod} {
 		_, _ = from.calls.call(ctx, other, method, func([]byte) []byte { return input })
 		_, _ = from.calls.call(ctx, other, method, func(token []byte) []byte { // the token is the first field of each
 			return (&shardedv1.Piece{Token: token}).AppendTo(bytes.Clone(input))

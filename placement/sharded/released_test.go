@@ -17,6 +17,8 @@ var releasedMessages = []samples.Kind{
 	samples.Of[shardedv1.Piece]("Piece"),
 	samples.Of[shardedv1.KeyCall]("KeyCall"),
 	samples.Of[shardedv1.KeyAnswer]("KeyAnswer"),
+	samples.Of[shardedv1.KeyBatch]("KeyBatch"),
+	samples.Of[shardedv1.KeyAnswers]("KeyAnswers"),
 	samples.Of[shardedv1.HTTPCall]("HTTPCall"),
 	samples.Of[shardedv1.HTTPAnswer]("HTTPAnswer"),
 	samples.Of[shardedv1.RequestHead]("RequestHead"),
@@ -38,7 +40,7 @@ func TestReleasedProtocol(t *testing.T) {
 	samples.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(samples.Names(t, releasedMessages))
 	for _, method := range []string{getMethod, putMethod, createMethod, deleteMethod, scanMethod, updatePrefix,
-		syncMethod, keyMethod, httpMethod, pieceMethod, clockMethod} {
+		syncMethod, keyMethod, batchMethod, httpMethod, pieceMethod, clockMethod} {
 		names["method "+method] = "served"
 	}
 	names["format of notes with a quorum"] = fmt.Sprint(quorumNoteFormat)

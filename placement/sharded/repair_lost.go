@@ -87,6 +87,9 @@ func (sh *shard) checkLostValues(all []shardedv1.LostValue) error {
 // takeLostValues returns the keys of which the replica now has the leaseholder's version. The leaseholder tries the others
 // again. The caller has exclusive access.
 func (sh *shard) takeLostValues(all []shardedv1.LostValue) (keys [][]byte) {
+	if len(all) == 0 {
+		return nil
+	}
 	end := sh.s.node.Now().Add(maxBusy)
 	for _, v := range all {
 		e := keyindex.Entry{

@@ -2,44 +2,28 @@ package sharded
 
 import (
 	"context"
-	"runtime"
-	"sync"
-	"time"
+	"errors"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// bundler lets the small replication messages of many shards share one call, which costs more than such a message. A message
-// is delayed only while other bundles are in flight. calls.sendSync uses one bundler for each receiving process.
-type bundler struct {
-	mu sync.Mutex
-	// open takes the next messages. It is nil if no message waits.
-	open *bundle
-	// inFlight counts the bundles that are released, and have no response yet.
-	inFlight int
-}
-
-// bundle is the messages of one call. It travels as a shardedv1.Piece, the envelope of all replication calls.
-type bundle struct {
-	parts []shardedv1.Part
-	// isDue is closed when the bundle is released: it takes no more messages, and is to be sent.
-	isDue chan struct{}
-	// done is closed when the call has ended, and the fields below are set.
-	done chan struct{}
-	// response has the replies in the order of parts.
-	response *shardedv1.Piece
-	err      error
-}
+// This file lets the fresh changes of many shards share one call to a member: a bundle. Followers with such changes wait in the
+// lane of their process, and one goroutine collects, sends and acknowledges the messages of all. A message that is large, needs
+// the Store, or that the receiver has skipped, is left to follower.send. So nothing in a bundle waits for anything but the disk.
 
 const (
-	// maxPartBytes and maxParts keep a bundle and its response within one call.
-	maxPartBytes = 4 << 10
-	maxParts     = 48
-	// bundlesInFlight is the number of bundles in flight from which the next one waits, and collects more messages.
-	bundlesInFlight = 2
-	// bundleDelay limits that wait, so that a distant member costs no extra round trip.
-	bundleDelay = 2 * time.Millisecond
+	// maxPartBytes is the size of the largest message in a bundle.
+	maxPartBytes = 32 << 10
+	// maxPartReplyBytes and maxParts keep the response to a bundle within one call.
+	maxPartReplyBytes = 512
+	maxParts          = 256
 )
+
+// part is one message of a bundle.
+type part struct {
+	follower *follower
+	batch    *batch
+}
 
 // takesBundles reports whether Store.Load changes only memory. The messages of a bundle are applied one after the other, so
 // with any other Store a slow one could delay the rest.
@@ -48,81 +32,91 @@ func (s *Service) takesBundles() bool {
 	return isInMemory || s.disk.isBatched()
 }
 
-// fitsBundle reports whether a message only carries a few changes.
-func fitsBundle(m *shardedv1.Sync) bool {
-	hasOnlyChanges := len(m.Entries) > 0 && m.Pull == 0 && m.Epoch == nil && !m.Prunes
-	return hasOnlyChanges && m.Size() <= maxPartBytes
+// joinsBundle reports whether some work for the follower may fit a bundle. The caller holds shard.mu.
+func (f *follower) joinsBundle(todo work) bool {
+	advert := f.member.advert
+	return todo == work{fresh: true} && f.isAwaited() && advert.TakesBundles && advert.TakesBatches
 }
 
-func (c *calls) sendInBundle(ctx context.Context, to *member, message []byte) ([]byte, error) {
-	b, index := to.process.bundler.add(message)
-	if index == 0 {
-		c.s.node.Go(func() { c.sendBundle(to, b) })
+// sendBundle sends the fresh changes of some followers, which are all of one process.
+func (s *Service) sendBundle(followers []*follower, _ func()) {
+	var to *member
+	parts, size := make([]part, 0, min(len(followers), maxParts)), 0
+	for i, f := range followers {
+		if size > batchBytes || len(parts) == maxParts {
+			s.node.Go(func() { s.sendBundle(followers[i:], nil) })
+			break
+		}
+		b, receiver, bytes := f.nextPart()
+		if b == nil {
+			s.node.Go(f.send)
+			continue
+		}
+		parts, to, size = append(parts, part{f, b}), receiver, size+bytes
 	}
-	if err := c.s.node.WaitSignal(ctx, b.done); err != nil {
-		return nil, err
+	if len(parts) == 0 {
+		return
 	}
-	if b.err != nil {
-		return nil, b.err
+	response, err := s.calls.sendFragment(s.ctx, to, encodeBundle(parts, size))
+	for i, p := range parts {
+		var reply []byte
+		if err == nil && i < len(response.Parts) {
+			reply = response.Parts[i].Data
+		}
+		if p.acknowledge(reply) != nil {
+			s.node.Go(p.follower.send) // in a call of its own, the message can wait for its shard, or get its error
+		}
 	}
-	if index >= len(b.response.Parts) || len(b.response.Parts[index].Data) == 0 {
-		// The receiver has skipped the message. In a call of its own, it can wait for its shard, or get its error.
-		return c.sendInFragments(ctx, to, message)
-	}
-	return b.response.Parts[index].Data, nil
 }
 
-// add puts a message into the open bundle. The caller that gets the index 0 must start sendBundle.
-func (u *bundler) add(message []byte) (b *bundle, index int) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.open == nil {
-		u.open = &bundle{isDue: make(chan struct{}), done: make(chan struct{})}
+// nextPart returns the next message for the follower with its receiver and size, or nil if it does not fit a bundle.
+func (f *follower) nextPart() (b *batch, to *member, size int) {
+	b, isStuck := f.collectBatch(false, withoutStoreAccess)
+	f.shard.mu.Lock()
+	defer f.shard.mu.Unlock()
+	hasOnlyChanges := !isStuck && b.Session != 0 && b.Epoch == nil && b.size <= maxPartBytes
+	if !hasOnlyChanges || !f.joinsBundle(f.tenure.work(f, f.s.topology.Load())) {
+		return nil, nil, 0
 	}
-	b = u.open
-	b.parts = append(b.parts, shardedv1.Part{Data: message})
-	if len(b.parts) == maxParts {
-		u.release()
+	f.address(&b.Sync)
+	f.s.completeSync(&b.Sync)
+	if size = b.Size(); size > maxPartBytes {
+		return nil, nil, 0
 	}
-	return b, len(b.parts) - 1
+	return b, f.member, size
 }
 
-// release makes the open bundle due. The caller holds mu.
-func (u *bundler) release() {
-	close(u.open.isDue)
-	u.open = nil
-	u.inFlight++
+// encodeBundle encodes messages with a total size.
+func encodeBundle(parts []part, size int) shardedv1.Piece {
+	bundle := shardedv1.Piece{Parts: make([]shardedv1.Part, len(parts))}
+	encoded := make([]byte, 0, size)
+	for i, p := range parts {
+		begin := len(encoded)
+		encoded = p.batch.AppendTo(encoded)
+		bundle.Parts[i].Data = encoded[begin:]
+	}
+	return bundle
 }
 
-// sendBundle waits until a bundle is released or bundleDelay has passed, and sends it.
-func (c *calls) sendBundle(to *member, b *bundle) {
-	s, u := c.s, &to.process.bundler
-	runtime.Gosched() // so that the shards that are ready to send can join
-	u.mu.Lock()
-	u.releaseIfRoom()
-	if u.open == b {
-		u.mu.Unlock()
-		_ = s.pause(s.ctx, bundleDelay, b.isDue) // if the service has stopped, the call below reports that
-		u.mu.Lock()
-	}
-	if u.open == b {
-		u.release()
-	}
-	u.mu.Unlock()
+var errSkipped = errors.New("the message has no reply")
 
-	b.response, b.err = c.sendFragment(s.ctx, to, shardedv1.Piece{Parts: b.parts})
-	close(b.done)
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.inFlight--
-	u.releaseIfRoom()
-}
-
-// releaseIfRoom releases the open bundle, unless enough others are in flight. The caller holds mu.
-func (u *bundler) releaseIfRoom() {
-	if u.open != nil && u.inFlight < bundlesInFlight {
-		u.release()
+// acknowledge notes the reply to a part, which ends the follower's turn. After an error, nothing has changed.
+func (p part) acknowledge(encoded []byte) error {
+	if len(encoded) == 0 {
+		return errSkipped
 	}
+	var reply shardedv1.SyncReply
+	if err := reply.UnmarshalLimits(encoded, messageLimits); err != nil {
+		return err
+	}
+	f := p.follower
+	f.shard.mu.Lock()
+	defer f.shard.mu.Unlock()
+	if f.acceptsReply(&p.batch.Sync, &reply) {
+		f.noteReply(p.batch, &reply)
+	}
+	f.finishSending()
+	return nil
 }
 
 // receiveBundle applies the messages of a bundle, and waits for the disk once. It leaves a reply empty if the shard is
@@ -131,17 +125,22 @@ func (c *calls) receiveBundle(ctx context.Context, parts []shardedv1.Part) ([]by
 	impatient, cancel := context.WithCancel(ctx) // cancelled at once, so that apply never waits for a shard
 	cancel()
 	response := shardedv1.Piece{Parts: make([]shardedv1.Part, min(len(parts), maxParts))}
+	var last *shardedv1.Part
 	for i := range response.Parts {
 		m := &shardedv1.Sync{}
 		if err := m.UnmarshalLimits(parts[i].Data, messageLimits); err != nil {
 			continue
 		}
-		if reply, err := c.s.apply(impatient, m); err == nil && len(reply) <= maxPartBytes {
-			response.Parts[i].Data = reply
+		if reply, err := c.s.apply(impatient, m); err == nil && len(reply) <= maxPartReplyBytes {
+			last = &response.Parts[i]
+			last.Data = reply
 		}
 	}
 	if err := c.s.disk.flush(ctx); err != nil {
 		return nil, err
+	}
+	if last != nil {
+		last.Data = c.s.withHeadroom(last.Data)
 	}
 	return response.AppendTo(make([]byte, 0, response.Size())), nil
 }

@@ -98,6 +98,9 @@ func (s *Service) progressOfMove(table *placement.Table) (nodeapi.Succession, er
 	if !s.disk.isWritten() {
 		return nodeapi.Unfinished, errors.New("the Store has not recorded the handover")
 	}
+	if !s.calls.batches.isEmpty() {
+		return nodeapi.Unfinished, errors.New("another member has yet to fetch the answers to its requests")
+	}
 	if s.hasAbandoned() {
 		return nodeapi.Kept, nil
 	}

@@ -204,13 +204,6 @@ func (m *member) headroom(now time.Time) int64 {
 	return report.bytes
 }
 
-// noteHeadroom takes the headroom from a reply of a process.
-func (p *process) noteHeadroom(reply *shardedv1.SyncReply, now time.Time) {
-	if reply.Headroom != 0 {
-		p.headroom.Store(&headroomReport{reply.Headroom, now})
-	}
-}
-
 // fullMember returns an in-sync replica whose member is full, or "". The caller holds shard.mu.
 func (t *tenure) fullMember(top *topology) string {
 	if top.standby.isFull {

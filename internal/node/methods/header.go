@@ -58,6 +58,14 @@ func WithHeader(ctx context.Context, name, value string) context.Context {
 	return context.WithValue(ctx, headersKey{}, &next)
 }
 
+// WithEncodedHeaders returns a context with a result of EncodedHeaders, which another member has sent.
+func WithEncodedHeaders(ctx context.Context, encoded []byte) context.Context {
+	if len(encoded) == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, headersKey{}, new(headers(encoded)))
+}
+
 // Header is that of package hearsay.
 func Header(ctx context.Context, name string) string {
 	for otherName, value := range headersOf(ctx).all {

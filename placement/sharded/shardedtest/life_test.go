@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives and both tests of many deployments")
+	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives, TestManyCrowds and both tests of many deployments")
 	firstLife = flag.Uint64("first-life", 3, "the first seed of those tests")
 	episodes  = flag.Int("episodes", 2, "the number of episodes of a life, after its first start")
 )

@@ -35,6 +35,8 @@ type Annex struct {
 	TakesBundles bool
 	// Whether it still awaits the first replicas of its shards, and its Store can take them.
 	IsStarting bool
+	// Whether it takes a KeyBatch, and tells its headroom in the response to Piece.parts. Release 0.6 does neither.
+	TakesBatches bool
 	// For a Map: the field types of its message, as an outline of package layout, and how much of the map the member has.
 	ValueType []byte
 	Stake     Stake
@@ -147,6 +149,14 @@ func (m *Annex) GetIsStarting() bool {
 	return false
 }
 
+// GetTakesBatches returns TakesBatches, or the zero value if it is absent or m is nil.
+func (m *Annex) GetTakesBatches() bool {
+	if m != nil {
+		return m.TakesBatches
+	}
+	return false
+}
+
 // GetValueType returns ValueType, or the zero value if it is absent or m is nil.
 func (m *Annex) GetValueType() []byte {
 	if m != nil {
@@ -255,6 +265,9 @@ func (m *Annex) Size() int {
 	if m.IsStarting {
 		n += 2
 	}
+	if m.TakesBatches {
+		n += 2
+	}
 	if len(m.ValueType) > 0 {
 		n += 2 + wire.SizeBytes(len(m.ValueType))
 	}
@@ -343,6 +356,9 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.IsStarting {
 		b = append(b, 0x60, 1)
+	}
+	if m.TakesBatches {
+		b = append(b, 0x68, 1)
 	}
 	if n := len(m.ValueType); n > 0 {
 		if n < 0x80 {
@@ -576,6 +592,19 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsStarting = false
 	}
+	// takes_batches
+	if i+1 < len(b) && b[i] == 0x68 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.TakesBatches = v != 0
+	} else {
+		m.TakesBatches = false
+	}
 	// value_type
 	if i+2 < len(b) && b[i] == 0xa2 && b[i+1] == 0x01 {
 		n := int(b[i+2])
@@ -787,6 +816,13 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsStarting = v != 0
+		case 0x68:
+			// takes_batches
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.TakesBatches = v != 0
 		case 0xa2:
 			// value_type
 			var s []byte
@@ -911,6 +947,9 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.IsStarting != o.IsStarting {
 		return false
 	}
+	if m.TakesBatches != o.TakesBatches {
+		return false
+	}
 	if !bytes.Equal(m.ValueType, o.ValueType) {
 		return false
 	}
@@ -964,6 +1003,7 @@ func (m *Annex) CopyFrom(o *Annex) {
 	c.IsForeign = o.IsForeign
 	c.TakesBundles = o.TakesBundles
 	c.IsStarting = o.IsStarting
+	c.TakesBatches = o.TakesBatches
 	c.ValueType = slices.Clone(o.ValueType)
 	c.Stake = o.Stake
 	c.TellsTime = o.TellsTime

@@ -21,6 +21,10 @@ type KeyAnswer struct {
 	Code uint32
 	// Whether the handler's error matches ErrNotFound.
 	IsNotFound bool
+	// In KeyAnswers: the position of the call in its batch.
+	Index uint32
+	// In KeyAnswers: the response of a read has no room here, so the caller is to repeat it in a call of its own.
+	IsTooLarge bool
 
 	unknown wire.Unknown
 }
@@ -73,6 +77,22 @@ func (m *KeyAnswer) GetIsNotFound() bool {
 	return false
 }
 
+// GetIndex returns Index, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetIndex() uint32 {
+	if m != nil {
+		return m.Index
+	}
+	return 0
+}
+
+// GetIsTooLarge returns IsTooLarge, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetIsTooLarge() bool {
+	if m != nil {
+		return m.IsTooLarge
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *KeyAnswer) String() string {
 	return wire.Text(m)
@@ -105,6 +125,12 @@ func (m *KeyAnswer) Size() int {
 		n += 1 + wire.SizeVarint(uint64(m.Code))
 	}
 	if m.IsNotFound {
+		n += 2
+	}
+	if m.Index != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Index))
+	}
+	if m.IsTooLarge {
 		n += 2
 	}
 	return n
@@ -149,6 +175,16 @@ func (m *KeyAnswer) AppendTo(b []byte) []byte {
 	}
 	if m.IsNotFound {
 		b = append(b, 0x30, 1)
+	}
+	if v := uint64(m.Index); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x38, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x38), v)
+		}
+	}
+	if m.IsTooLarge {
+		b = append(b, 0x40, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -277,6 +313,32 @@ func (m *KeyAnswer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsNotFound = false
 	}
+	// index
+	if i+1 < len(b) && b[i] == 0x38 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Index = uint32(v)
+	} else {
+		m.Index = 0
+	}
+	// is_too_large
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsTooLarge = v != 0
+	} else {
+		m.IsTooLarge = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -357,6 +419,20 @@ func (m *KeyAnswer) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsNotFound = v != 0
+		case 0x38:
+			// index
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Index = uint32(v)
+		case 0x40:
+			// is_too_large
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsTooLarge = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -395,6 +471,12 @@ func (m *KeyAnswer) Equal(o *KeyAnswer) bool {
 	if m.IsNotFound != o.IsNotFound {
 		return false
 	}
+	if m.Index != o.Index {
+		return false
+	}
+	if m.IsTooLarge != o.IsTooLarge {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -421,6 +503,8 @@ func (m *KeyAnswer) CopyFrom(o *KeyAnswer) {
 	c.HasNoHandler = o.HasNoHandler
 	c.Code = o.Code
 	c.IsNotFound = o.IsNotFound
+	c.Index = o.Index
+	c.IsTooLarge = o.IsTooLarge
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -21,6 +21,8 @@ type KeyCall struct {
 	IsRead    bool
 	// The member that has made the call, if the sender only relays it.
 	Caller string
+	// In a KeyBatch: the headers that a call of its own would have.
+	Headers []byte
 	// As in Sync.
 	Lineage uint64
 
@@ -75,6 +77,14 @@ func (m *KeyCall) GetCaller() string {
 	return ""
 }
 
+// GetHeaders returns Headers, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetHeaders() []byte {
+	if m != nil {
+		return m.Headers
+	}
+	return nil
+}
+
 // GetLineage returns Lineage, or the zero value if it is absent or m is nil.
 func (m *KeyCall) GetLineage() uint64 {
 	if m != nil {
@@ -116,6 +126,9 @@ func (m *KeyCall) Size() int {
 	}
 	if len(m.Caller) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Caller))
+	}
+	if len(m.Headers) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Headers))
 	}
 	if m.Lineage != 0 {
 		n += 10
@@ -173,6 +186,14 @@ func (m *KeyCall) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x32), uint64(n))
 		}
 		b = append(b, m.Caller...)
+	}
+	if n := len(m.Headers); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x3a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x3a), uint64(n))
+		}
+		b = append(b, m.Headers...)
 	}
 	if v := m.Lineage; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
@@ -326,6 +347,23 @@ func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Caller = ""
 	}
+	// headers
+	if i+1 < len(b) && b[i] == 0x3a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Headers = append(m.Headers[:0], s...)
+	} else {
+		m.Headers = m.Headers[:0]
+	}
 	// lineage
 	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
 		v := binary.LittleEndian.Uint64(b[i+2:])
@@ -424,6 +462,13 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0x3a:
+			// headers
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Headers = append(m.Headers[:0], s...)
 		case 0xa1:
 			// lineage
 			var v uint64
@@ -469,6 +514,9 @@ func (m *KeyCall) Equal(o *KeyCall) bool {
 	if m.Caller != o.Caller {
 		return false
 	}
+	if !bytes.Equal(m.Headers, o.Headers) {
+		return false
+	}
 	if m.Lineage != o.Lineage {
 		return false
 	}
@@ -498,6 +546,7 @@ func (m *KeyCall) CopyFrom(o *KeyCall) {
 	c.Request = slices.Clone(o.Request)
 	c.IsRead = o.IsRead
 	c.Caller = o.Caller
+	c.Headers = slices.Clone(o.Headers)
 	c.Lineage = o.Lineage
 	c.unknown = o.unknown.Clone()
 	*m = c

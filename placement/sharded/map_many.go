@@ -1,0 +1,141 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+)
+
+// This file has the requests for many keys. Each key is an ordinary request, and their lanes join them (request_batch.go).
+
+// maxKeysInFlight is the number of keys of one request that are under way at a time.
+const maxKeysInFlight = 256
+
+// KeyErrors is the error of [Map.GetMany] and [Map.PutMany]. It has the error of each key that has failed, as Get or Put would
+// return it. All other keys have succeeded. Get it with errors.As.
+type KeyErrors map[string]error
+
+// Error describes the failure of the first key.
+func (e KeyErrors) Error() string {
+	if len(e) == 0 {
+		return "sharded: no key has failed"
+	}
+	first := slices.Min(slices.Collect(maps.Keys(e)))
+	if len(e) == 1 {
+		return fmt.Sprintf("key %.200q: %v", first, e[first])
+	}
+	return fmt.Sprintf("key %.200q and %d more: %v", first, len(e)-1, e[first])
+}
+
+// GetMany returns the values of those keys that exist. It costs much less than a Get for each. It is not a snapshot: each key is
+// read at its own instant.
+//
+// The error is a [KeyErrors]. The result then still has the values of the other keys.
+func (m *Map[T]) GetMany(ctx context.Context, keys []string) (map[string]*T, error) {
+	found := make([]*T, len(keys))
+	failures := m.forEachKey(ctx, getMethod, len(keys), func(ctx context.Context, i int) (err error) {
+		if found[i], err = m.Get(ctx, keys[i]); err == ErrNotFound {
+			return nil
+		}
+		return err
+	})
+	values := make(map[string]*T, len(keys))
+	for i, value := range found {
+		if value != nil {
+			values[keys[i]] = value
+		}
+	}
+	return values, keyErrorsOf(keys, failures)
+}
+
+// PutMany is [Map.Put] for each key, at a fraction of the cost. It is not atomic: the keys are written in any order, and some can
+// fail while others succeed. The error is a [KeyErrors].
+func (m *Map[T]) PutMany(ctx context.Context, values map[string]*T, ttl time.Duration) error {
+	keys := slices.Sorted(maps.Keys(values)) // so that a simulation repeats
+	failures := m.forEachKey(ctx, putMethod, len(keys), func(ctx context.Context, i int) error {
+		return m.Put(ctx, keys[i], values[keys[i]], ttl)
+	})
+	return keyErrorsOf(keys, failures)
+}
+
+// keyErrorsOf returns nil unless a key has failed.
+func keyErrorsOf(keys []string, failures []error) error {
+	all := KeyErrors{}
+	for i, err := range failures {
+		if err != nil {
+			all[keys[i]] = err
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+var (
+	errEarlierTimeout = errors.New("another key of the request has timed out")
+	errStopped        = inDoubt(errors.New("the node has stopped"))
+)
+
+// forEachKey calls do for a number of keys, side by side, and returns the error for each. Once a key has used up its time, no
+// further one begins. Otherwise an outage would cost Config.Timeout again and again.
+func (m *Map[T]) forEachKey(ctx context.Context, method string, count int, do func(ctx context.Context, i int) error) []error {
+	s := m.s
+	ctx = context.WithValue(ctx, manyKeys{}, true)
+	failures := slices.Repeat([]error{errStopped}, count)
+	var taken atomic.Int64
+	var hasTimedOut atomic.Bool
+	s.inParallel(ctx, min(count, maxKeysInFlight), func() {
+		for i := int(taken.Add(1)) - 1; i < count; i = int(taken.Add(1)) - 1 {
+			if hasTimedOut.Load() {
+				failures[i] = methods.NotCalled(method, errEarlierTimeout)
+				continue
+			}
+			began := s.node.Now()
+			failures[i] = do(ctx, i)
+			if failures[i] != nil && s.node.Now().Sub(began) > s.config.Timeout/2 {
+				hasTimedOut.Store(true)
+			}
+		}
+	})
+	return failures
+}
+
+// inParallel runs a function in a number of goroutines, and waits for them. The panic of an interceptor goes on in the caller's
+// goroutine, where a server can recover from it.
+func (s *Service) inParallel(ctx context.Context, count int, work func()) {
+	if count == 0 {
+		return
+	}
+	var ended atomic.Int64
+	var panicked atomic.Pointer[any]
+	done := make(chan struct{})
+	for range count {
+		s.node.Go(func() {
+			defer func() {
+				if cause := recover(); cause != nil {
+					panicked.Store(&cause)
+				}
+				if ended.Add(1) == int64(count) {
+					close(done)
+				}
+			}()
+			stacks.Grow()
+			work()
+		})
+	}
+	// The end of the node also ends the work. A simulated process has no other way to wait for that.
+	if err := s.node.WaitSignal(context.WithoutCancel(ctx), done); err != nil && !s.runtime.Simulated() {
+		<-done
+	}
+	if cause := panicked.Load(); cause != nil {
+		panic(*cause)
+	}
+}

@@ -1,0 +1,333 @@
+package sharded
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/lane"
+)
+
+// This file runs a request batch (request_batch.go) on the leaseholder. One goroutine begins all its requests, and then finishes
+// them, so they share a commit and a bundle. But any request may wait: for its shard, an interceptor, the Store or a replica. So
+// after a short time each request that is left gets a goroutine of its own, and the handler responds with the answers that it has.
+// The member then keeps the batch until its caller asks for the rest.
+
+// batchPatience is how long an answer waits for the others of its batch, and how long reads share one goroutine. Writes take longer
+// under load, and share it for lane.Patience.
+const batchPatience = 2 * time.Millisecond
+
+// servedBatch is a batch on the leaseholder.
+type servedBatch struct {
+	s *Service
+	// cancel ends the requests.
+	cancel context.CancelFunc
+	// hasAnswer is closed while answers is not empty. Only the handler replaces it.
+	hasAnswer chan struct{}
+	// isOver is closed when all requests have finished.
+	isOver chan struct{}
+
+	// mu protects the fields below.
+	mu sync.Mutex
+	// queue has the requests that wait for a goroutine, to take their next step.
+	queue []*servedRequest
+	// unfinished counts the requests without an answer.
+	unfinished int
+	// answers has those that were not sent yet.
+	answers []shardedv1.KeyAnswer
+	// readBytes is the size of all values that were read.
+	readBytes int
+}
+
+// servedRequest is one request of a servedBatch.
+type servedRequest struct {
+	keyRequest
+	index int
+	// nextStep is what a goroutine does with the request.
+	nextStep batchStep
+	// beginErr is the result of stepBegin.
+	beginErr error
+	// cancel frees the request's own timer. It is nil if the request has the deadline of its batch.
+	cancel context.CancelFunc
+}
+
+// batchStep is a step that all requests of a batch take before the next.
+type batchStep uint8
+
+const (
+	stepBegin batchStep = iota
+	// stepReplicate starts to send a write to the followers. It is a step of its own, so that all writes get into one bundle.
+	stepReplicate
+	stepFinish
+)
+
+// handleBatch serves the first call of a batch, or a later one that asks for its missing answers.
+func (c *calls) handleBatch(ctx context.Context, encoded []byte) ([]byte, error) {
+	var request shardedv1.KeyBatch
+	if err := request.UnmarshalLimits(encoded, messageLimits); err != nil {
+		return nil, err
+	}
+	answers, err := c.answerBatch(ctx, &request)
+	response := shardedv1.KeyAnswers{Answers: answers, Outcome: outcomeOf(err)}
+	return response.AppendTo(make([]byte, 0, response.Size())), nil
+}
+
+func (c *calls) answerBatch(ctx context.Context, request *shardedv1.KeyBatch) ([]shardedv1.KeyAnswer, error) {
+	if err := c.checkForwarder(ctx, request.Token, request.Lineage); err != nil {
+		return nil, err
+	}
+	id := batchID{hearsay.CallerID(ctx), request.Number}
+	var b *servedBatch
+	var err error
+	if len(request.Calls) == 0 {
+		b, err = c.batches.take(id)
+	} else {
+		b, err = c.s.startBatch(ctx, request.Calls)
+	}
+	if err != nil {
+		return nil, err
+	}
+	answers, isLast, err := b.nextAnswers(ctx)
+	if isLast || err != nil {
+		b.cancel()
+		c.batches.forget(id)
+	} else {
+		c.batches.keep(id, b)
+	}
+	return answers, err
+}
+
+// startBatch starts the requests of a batch, and returns when they have finished or each has its own goroutine. They do not
+// get the context of the call, which they may outlast.
+func (s *Service) startBatch(ctx context.Context, calls []shardedv1.KeyCall) (*servedBatch, error) {
+	if len(calls) > maxBatchRequests {
+		return nil, refusef("the batch has %d requests, and the limit is %d", len(calls), maxBatchRequests)
+	}
+	var timeout time.Duration
+	caller := hearsay.CallerID(ctx)
+	requests := make([]servedRequest, len(calls))
+	for i := range calls {
+		call := &calls[i]
+		if call.Operation == nil || call.Operation.IsRelay {
+			return nil, refusef("a request of the batch is not for a leaseholder")
+		}
+		call.Caller = caller
+		requests[i].init(s, call)
+		requests[i].index = i
+		if requests[i].isScan {
+			return nil, refusef("a scan cannot be part of a batch")
+		}
+		timeout = max(timeout, timeoutOf(call.Operation))
+	}
+	timeout = min(timeout, s.timeLeft(ctx))
+	b := &servedBatch{s: s, hasAnswer: make(chan struct{}), isOver: make(chan struct{}), unfinished: len(calls)}
+	b.queue, b.answers = make([]*servedRequest, len(calls), 3*len(calls)), make([]shardedv1.KeyAnswer, 0, len(calls))
+	var batchCtx context.Context
+	batchCtx, b.cancel = s.node.WithTimeout(context.Background(), timeout)
+	for i := range requests {
+		r := &requests[i]
+		s.adopt(&r.routedRequest, r.call.Operation)
+		r.ctx = methods.WithEncodedHeaders(batchCtx, r.call.Headers)
+		if own := timeoutOf(r.call.Operation); own < timeout-batchPatience {
+			r.ctx, r.cancel = s.node.WithTimeout(r.ctx, own)
+		}
+		b.queue[i] = r
+	}
+	s.node.Go(b.work)
+	patience := batchPatience
+	if requests[0].isWrite {
+		patience = lane.Patience(len(requests))
+	}
+	_ = s.pause(context.Background(), patience, b.isOver) // too short to be worth watching ctx
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for range b.queue {
+		s.node.Go(b.work)
+	}
+	return b, nil
+}
+
+// work takes steps of requests until none is waiting.
+func (b *servedBatch) work() {
+	stacks.Grow()
+	for r := b.next(nil); r != nil; {
+		isDone, err := r.step()
+		if isDone {
+			b.answer(r, err)
+			r = nil
+		}
+		r = b.next(r)
+	}
+}
+
+// next puts an unfinished request, or nil, at the end of the queue. It returns the first one of the queue, or nil.
+func (b *servedBatch) next(unfinished *servedRequest) *servedRequest {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if unfinished != nil {
+		b.queue = append(b.queue, unfinished)
+	}
+	if len(b.queue) == 0 {
+		return nil
+	}
+	first := b.queue[0]
+	b.queue = b.queue[1:]
+	return first
+}
+
+// step takes the next step of the request. As in the handler of a call, a panic of the Store fails only the request.
+func (r *servedRequest) step() (isDone bool, err error) {
+	s := r.s
+	if !s.runtime.Simulated() {
+		defer func() {
+			if cause := recover(); cause != nil {
+				s.logPanic(r.call.Method, cause)
+				isDone, err = true, inDoubt(fmt.Errorf("the Store of %s has panicked: %v", s.node.ID(), cause))
+			}
+		}()
+	}
+	switch r.nextStep {
+	case stepBegin:
+		r.isReviewedLater = r.isWrite
+		r.beginErr = s.begin(r.ctx, &r.operation)
+		r.nextStep = stepFinish
+		if r.isWrite {
+			r.nextStep = stepReplicate
+			return false, nil
+		}
+	case stepReplicate:
+		sh := s.shardOf(r.key)
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		sh.review()
+		r.nextStep = stepFinish
+	case stepFinish:
+		return true, cmp.Or(s.finish(r.ctx, &r.operation), r.retryCause)
+	}
+	return r.beginErr != nil, r.beginErr
+}
+
+// answer notes the result of a request. A value that is large, or has no room in one response, is left to a call of its own.
+func (b *servedBatch) answer(r *servedRequest, err error) {
+	if r.cancel != nil {
+		r.cancel()
+	}
+	answer := r.response
+	if err != nil {
+		answer = shardedv1.KeyAnswer{Outcome: outcomeOf(err)}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch size := len(answer.Response); {
+	case r.isWrite: // it must not run again
+	case size > maxBatchedBytes || b.readBytes+size > batchBytes:
+		answer = shardedv1.KeyAnswer{IsTooLarge: true}
+	default:
+		b.readBytes += size
+	}
+	answer.Index = uint32(r.index)
+	b.answers = append(b.answers, answer)
+	if len(b.answers) == 1 {
+		close(b.hasAnswer)
+	}
+	b.unfinished--
+	if b.unfinished == 0 {
+		close(b.isOver)
+	}
+}
+
+// nextAnswers waits for an answer, and briefly for the others. It returns as many as fit one response.
+func (b *servedBatch) nextAnswers(ctx context.Context) (answers []shardedv1.KeyAnswer, isLast bool, err error) {
+	s := b.s
+	if err := s.node.WaitSignal(ctx, b.hasAnswer); err != nil {
+		return nil, false, inDoubt(fmt.Errorf("%s has not finished the request: %w", s.node.ID(), err))
+	}
+	select {
+	case <-b.isOver:
+	default:
+		_ = s.pause(ctx, batchPatience, b.isOver) // there is an answer in any case
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	count := 1
+	for size := b.answers[0].Size(); count < len(b.answers); count++ {
+		if size += b.answers[count].Size(); size > batchBytes+maxBatchedBytes {
+			break
+		}
+	}
+	answers, b.answers = b.answers[:count], b.answers[count:]
+	if len(b.answers) == 0 {
+		b.hasAnswer = make(chan struct{})
+	}
+	return answers, b.unfinished == 0 && len(b.answers) == 0, nil
+}
+
+// batchID identifies a batch among all callers.
+type batchID struct {
+	caller string
+	number uint64
+}
+
+// keptBatches has the batches whose callers have got only a part of the answers. The zero value is empty.
+type keptBatches struct {
+	mu   sync.Mutex
+	byID map[batchID]keptBatch
+}
+
+// keptBatch is zero while a handler serves the batch.
+type keptBatch struct {
+	batch *servedBatch
+	// expires is when the batch ends, because its caller has not asked for it.
+	expires time.Time
+}
+
+func (k *keptBatches) keep(id batchID, b *servedBatch) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.byID == nil {
+		k.byID = map[batchID]keptBatch{}
+	}
+	k.byID[id] = keptBatch{b, b.s.node.Now().Add(maxRequestAge)}
+}
+
+// take gives a batch to one handler, which must call keep or forget.
+func (k *keptBatches) take(id batchID) (*servedBatch, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	b := k.byID[id].batch
+	if b == nil {
+		return nil, refusef("the caller has asked too late for the answer")
+	}
+	k.byID[id] = keptBatch{}
+	return b, nil
+}
+
+func (k *keptBatches) forget(id batchID) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.byID, id)
+}
+
+// expire ends the batches whose callers are gone.
+func (k *keptBatches) expire(now time.Time) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for id, kept := range k.byID {
+		if kept.batch != nil && now.After(kept.expires) {
+			kept.batch.cancel()
+			delete(k.byID, id)
+		}
+	}
+}
+
+func (k *keptBatches) isEmpty() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.byID) == 0
+}
