@@ -26,6 +26,8 @@ const (
 	largeKeys = 2000
 	// maxClients keeps the connections to Redis below the usual limit of open files.
 	maxClients = 1000
+	// manyClients is the number of clients that use many keys in a request.
+	manyClients = 8
 	// syncedFactor is how much longer small puts on disk run than other rows, so that they include checkpoints.
 	syncedFactor = 5
 )
@@ -56,7 +58,7 @@ type comparison struct {
 func (r *comparison) parse(args []string) error {
 	flags := flag.NewFlagSet("compare", flag.ExitOnError)
 	choose(flags, &r.stores, "stores", "disk", "memory")
-	choose(flags, &r.requests, "requests", "put", "get", "large")
+	choose(flags, &r.requests, "requests", "put", "get", "put-many", "get-many", "large")
 	keys := flags.String("keys", "100000,1000000", "a `list` of the numbers of keys")
 	if err := r.parseWithLoad(flags, args); err != nil {
 		return err
@@ -173,12 +175,17 @@ func (r *comparison) measureSystem(ctx context.Context, c *cluster, system strin
 		return err
 	}
 	for _, request := range r.requestsFor(c.dataset) {
+		if isMany(request) && system != "hearsay" {
+			continue
+		}
 		all, err := r.measureRequest(ctx, c, request)
 		if err != nil {
 			return err
 		}
 		if request == "large" {
 			request = "put of 16 KiB"
+		} else if isMany(request) {
+			request = fmt.Sprintf("%s, each of %d keys", strings.TrimSuffix(request, "-many"), manyKeys)
 		}
 		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, benchreport.SpreadOf(all, round.rate),
 			benchreport.SpreadOf(all, round.cpuMicros), benchreport.SpreadOf(all, round.p50Millis),
@@ -186,6 +193,8 @@ func (r *comparison) measureSystem(ctx context.Context, c *cluster, system strin
 	}
 	return nil
 }
+
+func isMany(request string) bool { return strings.HasSuffix(request, "-many") }
 
 // round is one measurement, with at least one request.
 type round struct {
@@ -203,9 +212,12 @@ func (r round) bytesWritten() float64 { return float64(r.written / int64(r.Reque
 
 // measureRequest returns the rounds of all clients.
 func (r *comparison) measureRequest(ctx context.Context, c *cluster, request string) ([]round, error) {
-	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: request == "get", Duration: r.each}
+	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: strings.HasPrefix(request, "get"), Duration: r.each}
 	if c.isDurable && request == "put" {
 		load.Duration *= syncedFactor
+	}
+	if isMany(request) {
+		load.IsMany, load.Clients = true, min(r.clients, manyClients)
 	}
 	return r.measureLoad(ctx, c, fmt.Sprintf("%s-%d-%s", c.store(), c.keys, request), load)
 }
@@ -223,6 +235,10 @@ func (r *comparison) measureLoad(ctx context.Context, c *cluster, name string, l
 		used, err := c.measure(ctx, name, func() error { return c.client.call(ctx, "Run", load, &outcome) })
 		if err != nil {
 			return nil, err
+		}
+		if load.IsMany { // the figures are for one key
+			outcome.Requests *= manyKeys
+			outcome.PerSecond *= manyKeys
 		}
 		rounds = append(rounds, round{outcome, used})
 	}

@@ -73,7 +73,8 @@ func (c *cluster) startMembers(ctx context.Context, names ...string) error {
 		if err := errors.Join(listenErr, seedErr); err != nil {
 			return err
 		}
-		w, err := c.startWorker(ctx, name, "OpenNode", MemberConfig{Name: name, Transport: c.transport, Listen: listen, Seed: seed})
+		config := MemberConfig{Name: name, Transport: c.transport, IsEncrypted: c.isEncrypted, Listen: listen, Seed: seed}
+		w, err := c.startWorker(ctx, name, "OpenNode", config)
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command map measures a sharded.Map with three replicas and a quorum. Each member is a process, and the clients share another.
-// All use loopback without encryption, and keep their files in TMPDIR.
+// All use loopback, by default without encryption, and keep their files in TMPDIR.
 //
 //	go run ./map compare -h    # beside etcd, and Redis from PATH (compare.go, docs/benchmarks/map.md)
 //	go run ./map service -h    # the same HTTP service on each of the three (service.go, docs/benchmarks/map.md#behind-http)
@@ -56,6 +56,8 @@ func run(ctx context.Context, args []string) error {
 type options struct {
 	// transport is that of hearsay: udp or tcp.
 	transport string
+	// isEncrypted gives udp a key.
+	isEncrypted bool
 	// profiles is the folder for CPU profiles, or empty.
 	profiles string
 	// programs has the paths of the other systems' servers, by the name of the system. findPrograms sets it.
@@ -65,6 +67,7 @@ type options struct {
 // parse adds the common flags to those of a measurement, and parses all.
 func (o *options) parse(flags *flag.FlagSet, args []string) error {
 	flags.StringVar(&o.transport, "transport", "udp", "the transport of hearsay: udp or tcp; values of 16 KiB always use tcp")
+	flags.BoolVar(&o.isEncrypted, "encrypted", false, "encrypt what hearsay sends over udp")
 	flags.StringVar(&o.profiles, "profiles", "", "write CPU profiles of hearsay's processes for each row to this `folder`")
 	if err := flags.Parse(args); err != nil {
 		return err

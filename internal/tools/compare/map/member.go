@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -36,6 +37,8 @@ type MemberConfig struct {
 	Name string
 	// Transport is udp or tcp.
 	Transport string
+	// IsEncrypted gives udp a key.
+	IsEncrypted bool
 	// Listen is its address.
 	Listen string
 	// Seed is the address of the first member.
@@ -108,6 +111,12 @@ func (w *Worker) OpenNode(c MemberConfig, _ *none) (err error) {
 	}
 	if c.Transport == "tcp" {
 		config.Transport = tcp.Config{Listen: listen, Insecure: true}
+	} else if c.IsEncrypted {
+		keys, err := udp.NewKeyring(udp.Key{1}) // it protects nothing, but costs as much as any other
+		if err != nil {
+			return err
+		}
+		config.Transport = udp.Config{Listen: listen, Keys: keys}
 	}
 	w.node.Node, err = hearsay.Start(context.Background(), config)
 	return err
@@ -145,6 +154,22 @@ func (m *member) get(ctx context.Context, key string) (int, error) {
 		return 0, err
 	}
 	return len(value.Value), nil
+}
+
+func (m *member) putMany(ctx context.Context, keys []string, value []byte) error {
+	values := make(map[string]*wire.BytesValue, len(keys))
+	for _, key := range keys {
+		values[key] = &wire.BytesValue{Value: value}
+	}
+	return m.values.PutMany(ctx, values, 0)
+}
+
+func (m *member) getMany(ctx context.Context, keys []string) error {
+	values, err := m.values.GetMany(ctx, keys)
+	if err == nil && len(values) < len(keys) {
+		return fmt.Errorf("%d of %d keys exist", len(values), len(keys))
+	}
+	return err
 }
 
 // watchFindings collects findings until the node stops.
