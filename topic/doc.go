@@ -26,7 +26,7 @@ package topic
 //	codec                  values as bytes, with the types of their fields
 //	hub                    the state of all topics in one process, and its timer
 //	hub_*                  following membership, advertising, leaving, describing types, and reporting
-//	outbox, outbox_cursor  sending
+//	outbox, outbox_*       sending
 //	inbox, subscription    receiving
 //	peer, sightings        notices for the losses that a sender cannot report
 //	limits                 sizes and times

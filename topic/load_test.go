@@ -2,6 +2,7 @@ package topic_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -122,6 +123,16 @@ func TestSimulatedIdleTopicsSendNothing(t *testing.T) {
 	})
 }
 
+// newAudience returns a cluster whose first node has published once, because the first call to a member can need a greeting.
+func newAudience(t *testing.T, nodes int, link sim.Link) (w *world, sender *sim.Node) {
+	w = newWorld(t, sim.Options{Nodes: nodes, Seed: testenv.Seed(1), Converged: true, Link: link})
+	sender = w.Nodes()[0]
+	w.publish(sender)
+	w.run(time.Second)
+	w.resetCounts()
+	return w, sender
+}
+
 // stream is steady traffic from the first node to all others.
 type stream struct {
 	nodes int
@@ -134,22 +145,24 @@ type stream struct {
 
 // play returns the longest delay of a message, and the number of datagrams for each message and subscriber.
 func (s stream) play(t *testing.T) (worst time.Duration, perDelivery float64) {
-	w := newWorld(t, sim.Options{Nodes: s.nodes, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: s.roundTrip / 2}})
-	sender := w.Nodes()[0]
-	w.publish(sender) // the first call to a member can need a greeting
-	w.run(time.Second)
-	w.resetCounts()
+	w, sender := newAudience(t, s.nodes, sim.Link{Latency: s.roundTrip / 2})
 	stop := sender.Every(time.Second/time.Duration(s.rate), func() { w.publish(sender) })
 	packets := w.packetsIn(s.length)
 	stop()
 	w.verify()
 	w.expectNoNotices(w.Nodes()...)
-	for _, r := range w.readers {
-		worst = max(worst, r.worstDelay)
-	}
+	worst = w.worstDelay()
 	perDelivery = float64(packets) / float64((len(w.published)-1)*(s.nodes-1))
 	t.Logf("%+v: the worst delay is %v, with %.2f datagrams for each message and subscriber", s, worst, perDelivery)
 	return worst, perDelivery
+}
+
+// worstDelay returns the longest delay of a message in any subscription.
+func (w *world) worstDelay() (worst time.Duration) {
+	for _, r := range w.readers {
+		worst = max(worst, r.worstDelay)
+	}
+	return worst
 }
 
 // delayLimit is the round trip of the call before a message, and the message's own way.
@@ -251,36 +264,94 @@ func TestSimulatedManySubscribersKeepUp(t *testing.T) {
 	stream{nodes: 128, rate: 2000, roundTrip: time.Millisecond, length: time.Second}.expectBatches(t)
 }
 
-// On this short link, calls that directly follow each other would carry one message each.
-func TestSimulatedCallsToManySubscribersAreSpaced(t *testing.T) {
+// Eight messages a second come at random times, so some follow each other closely.
+func TestSimulatedLightTrafficToManySubscribersIsNotDelayed(t *testing.T) {
 	testenv.Slow(t)
-	const spacing = 8 * time.Millisecond // for 24 subscribers
-	s := stream{nodes: 25, rate: 2000, roundTrip: 200 * time.Microsecond, length: time.Second / 4}
-	if worst, perDelivery := s.play(t); worst > spacing+s.roundTrip || perDelivery > batchedDatagrams {
+	const messages = 200
+	w, sender := newAudience(t, 40, sim.Link{Latency: time.Millisecond, Spread: time.Millisecond})
+	for range messages {
+		w.publish(sender)
+		w.run(time.Duration(w.Rand().ExpFloat64() * float64(time.Second/8)))
+	}
+	w.run(time.Second)
+	// A message can wait for the call before it, so it takes up to three trips of 2 ms.
+	if got, worst := w.reader(w.Nodes()[1]).messages, w.worstDelay(); got != messages || worst > 6*time.Millisecond {
+		t.Errorf("%d messages within %v", got, worst)
+	}
+}
+
+// In these tests, the spacing is much longer than the round trip. Without it, each call would carry one message.
+const (
+	spacedNodes     = 37
+	spacing         = 3500 * time.Microsecond // for 36 subscribers
+	leakInterval    = 2 * time.Millisecond
+	spacedRoundTrip = 200 * time.Microsecond
+)
+
+func TestSimulatedSustainedLoadIsSpaced(t *testing.T) {
+	testenv.Slow(t)
+	s := stream{nodes: spacedNodes, rate: 4000, roundTrip: spacedRoundTrip, length: time.Second / 4}
+	if worst, perDelivery := s.play(t); worst > spacing+leakInterval+s.roundTrip || perDelivery > batchedDatagrams {
 		t.Error("messages wait for more than the spacing, or are not batched")
 	}
-	s.rate = 100
+	s.rate = 240
 	if worst, _ := s.play(t); worst > s.roundTrip {
 		t.Error("messages that are further apart than the spacing wait")
 	}
 }
 
-func TestSimulatedFlushDoesNotWaitForTheSpacing(t *testing.T) {
-	const roundTrip = time.Millisecond
-	w := newWorld(t, sim.Options{Nodes: 25, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: roundTrip / 2}})
-	sender := w.Nodes()[0]
-	w.publish(sender)
-	w.run(time.Second)
-	// At the flush, the call with the earlier message is either over or still in flight.
-	for _, pause := range []time.Duration{2 * roundTrip, roundTrip / 2} {
-		w.publish(sender)
+// Calls that began together would wait for each other on a real host.
+func TestSimulatedSpacedSubscribersTakeTurns(t *testing.T) {
+	w, sender := newAudience(t, spacedNodes, sim.Link{Latency: spacedRoundTrip / 2})
+	w.publishEvery(sender, 2*spacedRoundTrip, 50)
+	for range 20 {
+		w.resetCounts()
+		w.publishEvery(sender, 2*spacedRoundTrip, 1)
+		if !slices.ContainsFunc(w.Nodes(), func(n *sim.Node) bool { return w.reader(n).messages == 0 }) {
+			t.Fatal("all subscribers got a call at once")
+		}
+	}
+}
+
+// publishEvery publishes some messages, with a pause after each.
+func (w *world) publishEvery(n *sim.Node, pause time.Duration, messages int) {
+	for range messages {
+		w.publish(n)
 		w.run(pause)
+	}
+}
+
+func TestSimulatedBurstsAreNotSpaced(t *testing.T) {
+	w, sender := newAudience(t, spacedNodes, sim.Link{Latency: spacedRoundTrip / 2})
+	w.publishEvery(sender, 2*spacedRoundTrip, 50) // earlier load must not count for long
+	w.run(10 * spacing)
+	for _, burst := range []struct {
+		messages int
+		pause    time.Duration
+	}{{6, 2 * spacedRoundTrip}, {100, spacedRoundTrip / 30}} {
+		w.resetCounts()
+		w.publishEvery(sender, burst.pause, burst.messages)
+		w.run(10 * spacing)
+		if got, worst := w.reader(w.Nodes()[1]).messages, w.worstDelay(); got != burst.messages || worst > spacedRoundTrip*3/2 {
+			t.Errorf("%d of %d messages within %v", got, burst.messages, worst)
+		}
+	}
+}
+
+func TestSimulatedFlushDoesNotWaitForTheSpacing(t *testing.T) {
+	w, sender := newAudience(t, spacedNodes, sim.Link{Latency: spacedRoundTrip / 2})
+	w.publishEvery(sender, 2*spacedRoundTrip, 50)
+	if w.worstDelay() < spacing/2 {
+		t.Fatal("the load is not spaced")
+	}
+	must(t, w.flush(sender))
+	// The flushes fall on all phases of the spacing.
+	for range 10 {
 		w.resetCounts()
 		w.publish(sender)
 		must(t, w.flush(sender))
-		if got := w.reader(w.Nodes()[1]).worstDelay; got > 2*roundTrip {
-			t.Errorf("%v after another one, a flushed message took %v", pause, got)
+		if got := w.worstDelay(); got > spacedRoundTrip {
+			t.Errorf("a flushed message took %v", got)
 		}
-		w.run(time.Second)
 	}
 }
