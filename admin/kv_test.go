@@ -9,11 +9,13 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"reflect"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -146,6 +148,48 @@ func TestKVListsKeysInOrderUntilTheyExpire(t *testing.T) {
 		// Any member can write a time that JSON cannot represent.
 		must(t, k.kv.Values.Set("far", &kvv1.Value{ExpiresAt: &wire.Timestamp{Seconds: 1 << 40}}))
 		k.requireList("far", "far=")
+	})
+}
+
+// allocatedBy returns the bytes that a function allocates. It takes the least of some runs, because others allocate too.
+func allocatedBy(f func()) uint64 {
+	least := uint64(math.MaxUint64)
+	for range 5 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f()
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	return least
+}
+
+func TestKVReadsByPrefixCostWhatTheyReturn(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Virtual(t, func(t *testing.T) {
+		k := keepers(t, Config{}, "a")[0]
+		must(t, k.write(0, KVSet("b/value", nil, 0), KVAdd("b/counter", 1)))
+		read := func() {
+			k.requireList("b/", "b/counter+1", "b/value=")
+			for change, err := range k.client.KVChanges(t.Context(), "b/") {
+				must(t, err)
+				if change.Complete {
+					break
+				}
+			}
+		}
+		alone := allocatedBy(read)
+		must(t, k.kv.Update(func(tx *kvv1.KVState) error {
+			for i := range 5000 {
+				must(t, tx.Values.Set(fmt.Sprint("a/", i), &kvv1.Value{}))
+				must(t, tx.Counters.Add(fmt.Sprint("c/", i), 1))
+			}
+			return nil
+		}))
+		synctest.Wait()
+		if among := allocatedBy(read); among > 2*alone {
+			t.Errorf("two keys take %d bytes among 10,000 others, and %d alone", among, alone)
+		}
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
@@ -58,24 +57,13 @@ func entryOf(kv *kvv1.KVState, key string) (e KVEntry, exists bool) {
 	return counterEntry(key, kv.Counters.Get(key)), kv.Counters.Has(key)
 }
 
-// withPrefix returns the part of a sorted map whose keys begin with a prefix.
-func withPrefix[V any](all iter.Seq2[string, V], prefix string) iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		for key, value := range all {
-			if key >= prefix && (!strings.HasPrefix(key, prefix) || !yield(key, value)) {
-				return
-			}
-		}
-	}
-}
-
 // entriesOf returns the result of entryOf for each key that begins with a prefix, sorted by key.
 func entriesOf(kv *kvv1.KVState, prefix string) iter.Seq[KVEntry] {
 	return func(yield func(KVEntry) bool) {
-		nextCounter, stop := iter.Pull2(withPrefix(kv.Counters.All(), prefix))
+		nextCounter, stop := iter.Pull2(kv.Counters.WithPrefix(prefix).All())
 		defer stop()
 		counter, sum, hasCounter := nextCounter()
-		for key, value := range withPrefix(kv.Values.All(), prefix) {
+		for key, value := range kv.Values.WithPrefix(prefix).All() {
 			for ; hasCounter && counter <= key; counter, sum, hasCounter = nextCounter() {
 				if counter < key && !yield(counterEntry(counter, sum)) {
 					return

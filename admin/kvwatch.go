@@ -5,7 +5,6 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -18,8 +17,8 @@ func (h *handler) writeChanges(r *http.Request, out stream) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	prefix := r.URL.Query().Get("prefix")
-	isWatched := func(key string) bool { return strings.HasPrefix(key, prefix) }
-	values, counters := channelOf(ctx, h.kv.Values.Batches(ctx, isWatched)), channelOf(ctx, h.kv.Counters.Batches(ctx, isWatched))
+	values := channelOf(ctx, h.kv.Values.WithPrefix(prefix).Batches(ctx, nil))
+	counters := channelOf(ctx, h.kv.Counters.WithPrefix(prefix).Batches(ctx, nil))
 	watch := kvWatch{out: out, isValue: make(map[string]bool), sums: make(map[string]int64)}
 	isOpen := watch.sendValues(<-values) && watch.sendCounters(<-counters) && out.writeLine(KVChange{Complete: true})
 	var freshness <-chan hearsay.Freshness

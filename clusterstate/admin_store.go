@@ -2,6 +2,7 @@ package clusterstate
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -65,7 +66,7 @@ func (s typedStore) Clear(ctx context.Context, id fieldstore.FieldID, readers []
 		canRead := func(h *typedHandle) bool { return h.rowOf(slots, &now).Value != nil }
 		return !hasValue(slots, &now) || slices.ContainsFunc(handles, canRead)
 	}
-	rows := slices.DeleteFunc(sortedRows(s.snapshot(), field, nil), func(r row) bool { return isKept(r.slots) })
+	rows := slices.DeleteFunc(slices.Collect(sortedRows(s.snapshot(), field, "", nil)), func(r row) bool { return isKept(r.slots) })
 	for batch := range slices.Chunk(rows, clearBatch) {
 		var ops []ledger.Op
 		err := s.write(func(snapshot *ledger.Snapshot) ([]ledger.Op, error) {
@@ -110,61 +111,51 @@ func (h *typedHandle) Get(key any) (fieldstore.Row, bool) {
 	return fieldstore.Row{}, false
 }
 
+// storedPrefix returns what the stored keys begin with if their text has a prefix. Only strings are stored as their text.
+func (h *typedHandle) storedPrefix(prefix string) string {
+	if h.keys.class == classOf[string]() {
+		return prefix
+	}
+	return ""
+}
+
+// hasPrefix reports whether the text of a key begins with a prefix. An unreadable key, which is nil, has no text.
+func hasPrefix(key any, prefix string) bool {
+	if prefix == "" {
+		return true
+	}
+	return key != nil && strings.HasPrefix(fmt.Sprint(key), prefix)
+}
+
 // Rows implements fieldstore.Handle.
-func (h *typedHandle) Rows(filter func(any) bool, after any, limit int) iter.Seq[fieldstore.Row] {
+func (h *typedHandle) Rows(prefix string, after any, limit int) iter.Seq[fieldstore.Row] {
 	return func(yield func(fieldstore.Row) bool) {
-		snapshot := h.field.binding.store.snapshot()
 		now := h.field.clock()
-		start := ""
+		keys := ledger.Range{Prefix: h.storedPrefix(prefix)}
 		if after != nil {
-			start = h.keys.encode(after) + "\x00" // the least string above that key
+			keys.From = h.keys.encode(after) + "\x00" // the least string above that key
 		}
-		rows := firstRows(snapshot.All(h.field.id), limit, func(r row) bool {
-			key, _ := h.keys.decode(r.key)
-			return r.key >= start && filter(key) && hasValue(r.slots, &now)
-		})
-		for _, r := range rows {
-			if !yield(h.rowOf(r.slots, &now)) {
+		count := 0
+		for slots := range h.field.binding.store.snapshot().Ascending(h.field.id, keys) {
+			if key, _ := h.keys.decode(slots[0].Key()); !hasPrefix(key, prefix) || !hasValue(slots, &now) {
+				continue
+			}
+			count++
+			if !yield(h.rowOf(slots, &now)) || count == limit {
 				return
 			}
 		}
 	}
 }
 
-// firstRows returns the least wanted keys in ascending order: at most limit, or all if limit is 0. It never holds more than
-// twice the limit, so a page of a large map is cheap.
-func firstRows(keys iter.Seq[[]ledger.Slot], limit int, isWanted func(row) bool) (rows []row) {
-	isFull := false
-	trim := func() {
-		slices.SortFunc(rows, func(a, b row) int { return strings.Compare(a.key, b.key) })
-		if limit > 0 && len(rows) > limit {
-			rows = rows[:limit]
-			isFull = true
-		}
-	}
-	for slots := range keys {
-		r := row{slots[0].Key(), slots}
-		isBeyondPage := isFull && r.key > rows[limit-1].key
-		if isBeyondPage || !isWanted(r) {
-			continue
-		}
-		rows = append(rows, r)
-		if limit > 0 && len(rows)/2 >= limit {
-			trim()
-		}
-	}
-	trim()
-	return rows
-}
-
 // Batches implements fieldstore.Handle.
-func (h *typedHandle) Batches(ctx context.Context, filter func(any) bool) iter.Seq[[]fieldstore.Row] {
+func (h *typedHandle) Batches(ctx context.Context, prefix string) iter.Seq[[]fieldstore.Row] {
 	watched := func(encoded string) (any, bool) {
 		key, ok := h.keys.decode(encoded)
-		return key, ok && filter(key)
+		return key, ok && hasPrefix(key, prefix)
 	}
 	return func(yield func([]fieldstore.Row) bool) {
-		for batch := range batchesOf(ctx, &h.field, watched) {
+		for batch := range batchesOf(ctx, &h.field, h.storedPrefix(prefix), watched) {
 			rows := make([]fieldstore.Row, len(batch))
 			for i, change := range batch {
 				rows[i].Key = change.Key

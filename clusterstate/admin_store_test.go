@@ -76,3 +76,28 @@ func TestSimulatedJSONWritesTheEntriesOfGeneratedHandles(t *testing.T) {
 		t.Errorf("a generated handle reads %d", got)
 	}
 }
+
+// Each key that a read looks at is decoded, which allocates.
+func TestSimulatedPagesAndPrefixesCostWhatTheyReturn(t *testing.T) {
+	c := simulateControls(t, testenv.Seed(1), 1, clusterstate.Config{})
+	n := c.Nodes()[0]
+	service := typedstate.NewService(typedstate.StoreOf(c.stores[n]))
+	flags := typedstate.Target{Field: "Control.flags", IsLocal: true}
+	read := func() {
+		for _, q := range []typedstate.Query{{Target: flags, Prefix: "b/"}, {Target: flags, After: new("b"), Limit: 2}} {
+			entries, err := service.Entries(t.Context(), q)
+			c.check(err)
+			if got := len(slices.Collect(entries)); got != 2 {
+				t.Fatalf("%+v has %d keys", q, got)
+			}
+		}
+	}
+	c.check(c.of(n).Flags.Set("b/1", true), c.of(n).Flags.Set("b/2", true))
+	alone := testing.AllocsPerRun(5, read)
+	for i := range 1000 {
+		c.check(c.of(n).Flags.Set(fmt.Sprint("a/", i), true), c.of(n).Flags.Set(fmt.Sprint("c/", i), true))
+	}
+	if among := testing.AllocsPerRun(5, read); among > 2*alone {
+		t.Errorf("two keys take %v allocations among 2,000 others, and %v alone", among, alone)
+	}
+}

@@ -78,21 +78,49 @@ func (m *Map[K, V]) Conflicts(key K) []V {
 }
 
 // All yields the keys and their values in ascending key order, from a snapshot taken when the loop starts.
-func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.field.all() }
+func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.field.all("") }
 
 // Changes yields the current values, and then each key that changes or expires. A slow loop never blocks writers: it
 // skips to the latest value. If the cluster time jumps, the loop notices within a second.
 //
 // The loop exits when ctx is done, the store is closed or the node stops. Watching a handle that belongs to an Update
 // panics.
-func (m *Map[K, V]) Changes(ctx context.Context) iter.Seq[Change[K, V]] { return m.field.changes(ctx) }
+func (m *Map[K, V]) Changes(ctx context.Context) iter.Seq[Change[K, V]] {
+	return m.field.changes(ctx, "")
+}
 
 // Batches is like Changes, but yields groups of changes sorted by key. The first group contains the current values and
 // may be empty. Applying a group produces a consistent snapshot of the map, so an Update never spans two groups.
 //
 // If filter is not nil, only keys for which it returns true are included. Its result must depend on the key alone.
 func (m *Map[K, V]) Batches(ctx context.Context, filter func(K) bool) iter.Seq[[]Change[K, V]] {
-	return m.field.batches(ctx, filter)
+	return m.field.batches(ctx, "", filter)
+}
+
+// WithPrefix returns the keys that begin with a prefix. Reading them costs the same, however many other keys the map has. If K
+// is not string, the subset has only the key that equals prefix.
+func (m *Map[K, V]) WithPrefix(prefix K) Subset[K, V] {
+	return Subset[K, V]{&m.field, encodeKey(prefix)}
+}
+
+// Subset reads some keys of a [Map] or of [Counters], whose method WithPrefix returns it. It is safe for concurrent use.
+type Subset[K comparable, V any] struct {
+	field *mapField[K, V]
+	// prefix is encoded like a key.
+	prefix string
+}
+
+// All is [Map.All] for the subset.
+func (s Subset[K, V]) All() iter.Seq2[K, V] { return s.field.all(s.prefix) }
+
+// Changes is [Map.Changes] for the subset.
+func (s Subset[K, V]) Changes(ctx context.Context) iter.Seq[Change[K, V]] {
+	return s.field.changes(ctx, s.prefix)
+}
+
+// Batches is [Map.Batches] for the subset.
+func (s Subset[K, V]) Batches(ctx context.Context, filter func(K) bool) iter.Seq[[]Change[K, V]] {
+	return s.field.batches(ctx, s.prefix, filter)
 }
 
 // Counter is a PN-counter, the handle that generated code creates for a MERGE_SUM field. Its methods are safe for
@@ -168,14 +196,19 @@ func (c *Counters[K]) Add(key K, amount int64) error {
 func (c *Counters[K]) Remove(key K) error { return c.field.remove(encodeKey(key)) }
 
 // All yields the keys and their sums in ascending key order, from a snapshot taken when the loop starts.
-func (c *Counters[K]) All() iter.Seq2[K, int64] { return c.field.all() }
+func (c *Counters[K]) All() iter.Seq2[K, int64] { return c.field.all("") }
 
 // Changes yields the current sums, and then each key whose sum changes, like [Map.Changes].
 func (c *Counters[K]) Changes(ctx context.Context) iter.Seq[Change[K, int64]] {
-	return c.field.changes(ctx)
+	return c.field.changes(ctx, "")
 }
 
 // Batches yields the changes in groups, like [Map.Batches].
 func (c *Counters[K]) Batches(ctx context.Context, filter func(K) bool) iter.Seq[[]Change[K, int64]] {
-	return c.field.batches(ctx, filter)
+	return c.field.batches(ctx, "", filter)
+}
+
+// WithPrefix returns the keys that begin with a prefix, like [Map.WithPrefix].
+func (c *Counters[K]) WithPrefix(prefix K) Subset[K, int64] {
+	return Subset[K, int64]{&c.field, encodeKey(prefix)}
 }

@@ -228,12 +228,12 @@ func (m *mapField[K, V]) encodeValidKey(key K) (string, error) {
 	return encoded, nil
 }
 
-// all yields the keys that have a value in ascending order, from one snapshot.
-func (m *mapField[K, V]) all() iter.Seq2[K, V] {
+// all yields the keys with an encoded prefix that have a value, in ascending order, from one snapshot.
+func (m *mapField[K, V]) all(prefix string) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		snapshot, effects := m.binding.fieldSnapshot(m.id)
 		now := m.clock()
-		for _, row := range sortedRows(snapshot, m.id, effects) {
+		for row := range sortedRows(snapshot, m.id, prefix, effects) {
 			key, ok := decodeKey[K](row.key)
 			if !ok {
 				continue
@@ -256,16 +256,30 @@ type row struct {
 	slots []ledger.Slot
 }
 
-// sortedRows returns the keys of a field that have stored entries or pending effects, in ascending order.
-func sortedRows(snapshot *ledger.Snapshot, field ledger.Field, effects map[string]*effect) (rows []row) {
-	for slots := range snapshot.All(field) {
-		rows = append(rows, row{slots[0].Key(), slots})
-	}
-	for key := range effects {
-		if snapshot.Get(field, key) == nil {
-			rows = append(rows, row{key: key})
+// sortedRows yields the keys of a field with a prefix that have stored entries or pending effects, in ascending order.
+func sortedRows(snapshot *ledger.Snapshot, field ledger.Field, prefix string, effects map[string]*effect) iter.Seq[row] {
+	return func(yield func(row) bool) {
+		var added []string
+		for key := range effects {
+			if strings.HasPrefix(key, prefix) && snapshot.Get(field, key) == nil {
+				added = append(added, key)
+			}
+		}
+		slices.Sort(added)
+		for slots := range snapshot.Ascending(field, ledger.Range{Prefix: prefix}) {
+			for ; len(added) > 0 && added[0] < slots[0].Key(); added = added[1:] {
+				if !yield(row{key: added[0]}) {
+					return
+				}
+			}
+			if !yield(row{slots[0].Key(), slots}) {
+				return
+			}
+		}
+		for _, key := range added {
+			if !yield(row{key: key}) {
+				return
+			}
 		}
 	}
-	slices.SortFunc(rows, func(a, b row) int { return strings.Compare(a.key, b.key) })
-	return rows
 }

@@ -219,6 +219,29 @@ func TestWatchWorksInProportionToTheChange(t *testing.T) {
 	}
 }
 
+func TestSubsetSeesTheWritesOfItsUpdate(t *testing.T) {
+	b := newBinding(fixedTime)
+	field := Field[bool]{Number: 1}
+	set := func(m *Map[string, bool], keys ...string) (err error) {
+		for _, key := range keys {
+			err = errors.Join(err, m.Set(key, true))
+		}
+		return err
+	}
+	var got []string
+	err := errors.Join(set(NewMap[string](b, field), "a", "b2", "b4", "b5", "c"), b.Update(func(tx *Binding) error {
+		m := NewMap[string](tx, field)
+		err := errors.Join(set(m, "a1", "b", "b3", "b4", "b6", "c1"), m.Remove("b5"))
+		for key := range m.WithPrefix("b").All() {
+			got = append(got, key)
+		}
+		return err
+	}))
+	if want := []string{"b", "b2", "b3", "b4", "b6"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q and the error %v, want %q", got, err, want)
+	}
+}
+
 // BenchmarkGet compares Get with Load of a sync.Map, for keys of 16 bytes. It should take at most twice as long. Both run in
 // turns, and the results are medians, so other load on the machine affects them alike.
 func BenchmarkGet(b *testing.B) {

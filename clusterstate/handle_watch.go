@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
@@ -33,6 +34,8 @@ const clockCheck = time.Second
 // watch is the state of one loop over the changes of a field. Only the loop's goroutine uses it.
 type watch[K comparable, V any] struct {
 	field *field[V]
+	// prefix is the beginning of all watched keys, in their encoding.
+	prefix string
 	// decodeKey decodes a key, and returns false if it is invalid or filtered out.
 	decodeKey func(string) (K, bool)
 	// snapshot has the entries as of the last batch. It is empty at first, so the first batch has all values.
@@ -46,7 +49,7 @@ type watch[K comparable, V any] struct {
 // results yields the value of a field that is not a map, and whether it exists: at once, and after each change.
 func (f *field[V]) results(ctx context.Context) iter.Seq2[V, bool] {
 	return func(yield func(V, bool) bool) {
-		for batch := range batchesOf(ctx, f, func(key string) (struct{}, bool) { return struct{}{}, key == "" }) {
+		for batch := range batchesOf(ctx, f, "", func(key string) (struct{}, bool) { return struct{}{}, key == "" }) {
 			// Only the first batch can be empty, and then the field has no value.
 			if len(batch) == 0 {
 				batch = append(batch, Change[struct{}, V]{Removed: true})
@@ -58,9 +61,9 @@ func (f *field[V]) results(ctx context.Context) iter.Seq2[V, bool] {
 	}
 }
 
-func (m *mapField[K, V]) changes(ctx context.Context) iter.Seq[Change[K, V]] {
+func (m *mapField[K, V]) changes(ctx context.Context, prefix string) iter.Seq[Change[K, V]] {
 	return func(yield func(Change[K, V]) bool) {
-		for batch := range m.batches(ctx, nil) {
+		for batch := range m.batches(ctx, prefix, nil) {
 			for _, change := range batch {
 				if m.binding.store.endsWatch(ctx) {
 					return
@@ -73,8 +76,8 @@ func (m *mapField[K, V]) changes(ctx context.Context) iter.Seq[Change[K, V]] {
 	}
 }
 
-func (m *mapField[K, V]) batches(ctx context.Context, filter func(K) bool) iter.Seq[[]Change[K, V]] {
-	return batchesOf(ctx, &m.field, func(encoded string) (K, bool) {
+func (m *mapField[K, V]) batches(ctx context.Context, prefix string, filter func(K) bool) iter.Seq[[]Change[K, V]] {
+	return batchesOf(ctx, &m.field, prefix, func(encoded string) (K, bool) {
 		key, ok := decodeKey[K](encoded)
 		if !ok || filter == nil {
 			return key, ok
@@ -85,7 +88,9 @@ func (m *mapField[K, V]) batches(ctx context.Context, filter func(K) bool) iter.
 
 // batchesOf is the loop behind all watches. It yields the present values, even if there are none, and then each non-empty
 // batch of changes.
-func batchesOf[K comparable, V any](ctx context.Context, f *field[V], decodeKey func(string) (K, bool)) iter.Seq[[]Change[K, V]] {
+func batchesOf[K comparable, V any](
+	ctx context.Context, f *field[V], prefix string, decodeKey func(string) (K, bool),
+) iter.Seq[[]Change[K, V]] {
 	return func(yield func([]Change[K, V]) bool) {
 		if f.binding.update != nil {
 			panic("clusterstate: the handles of an Update cannot be watched: use the handles of the store")
@@ -94,7 +99,7 @@ func batchesOf[K comparable, V any](ctx context.Context, f *field[V], decodeKey 
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(store.running, cancel)()
-		w := watch[K, V]{field: f, decodeKey: decodeKey, snapshot: new(ledger.Snapshot)}
+		w := watch[K, V]{field: f, prefix: prefix, decodeKey: decodeKey, snapshot: new(ledger.Snapshot)}
 		for isFirst := true; !store.endsWatch(ctx); isFirst = false {
 			batch := w.advance()
 			if isFirst || len(batch) > 0 {
@@ -118,7 +123,7 @@ func (w *watch[K, V]) advance() (batch []Change[K, V]) {
 	f := w.field
 	snapshot := f.binding.store.snapshot()
 	now := f.clock()
-	keys := snapshot.ChangedKeys(f.id, w.snapshot)
+	keys := w.changedKeys(snapshot)
 	if due := w.deadlines.due(w.now.millis, now.read()); len(due) > 0 {
 		keys = append(keys, due...)
 		slices.Sort(keys)
@@ -143,6 +148,18 @@ func (w *watch[K, V]) advance() (batch []Change[K, V]) {
 	w.snapshot = snapshot
 	w.now = now
 	return batch
+}
+
+// changedKeys returns the sorted keys with the prefix whose entries differ in a later snapshot.
+func (w *watch[K, V]) changedKeys(later *ledger.Snapshot) (keys []string) {
+	if w.snapshot.Len() > 0 {
+		keys = later.ChangedKeys(w.field.id, w.snapshot)
+		return slices.DeleteFunc(keys, func(key string) bool { return !strings.HasPrefix(key, w.prefix) })
+	}
+	for slots := range later.Ascending(w.field.id, ledger.Range{Prefix: w.prefix}) {
+		keys = append(keys, slots[0].Key())
+	}
+	return keys
 }
 
 // nextExpiry returns the first expiry among slots after now, or 0 if no entry has an expiry. If all expiries have passed,

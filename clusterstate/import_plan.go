@@ -173,7 +173,7 @@ func (p *importPlan) dropExpired(now *lazyClock) {
 func (p *importPlan) addRemovals(snapshot *ledger.Snapshot) {
 	var removals []*importKey
 	for _, field := range snapshot.Fields() {
-		for slots := range snapshot.All(field) {
+		for slots := range snapshot.Ascending(field, ledger.Range{Prefix: cmp.Or(p.Key, p.Prefix)}) {
 			if at := (fieldKey{field, slots[0].Key()}); p.removes(at) && len(backup.EntriesOf(field, slots)) > 0 {
 				removals = append(removals, &importKey{fieldKey: at})
 			}

@@ -2,8 +2,6 @@ package backup
 
 import (
 	"iter"
-	"slices"
-	"strings"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 )
@@ -24,8 +22,7 @@ func (e *Entry) isFork() bool {
 func All(snapshot *ledger.Snapshot) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		for _, field := range snapshot.Fields() {
-			keys := slices.SortedFunc(snapshot.All(field), func(a, b []ledger.Slot) int { return strings.Compare(a[0].Key(), b[0].Key()) })
-			for _, slots := range keys {
+			for slots := range snapshot.Ascending(field, ledger.Range{}) {
 				for _, e := range EntriesOf(field, slots) {
 					if !yield(Entry{field, slots[0].Key(), e}) {
 						return

@@ -15,19 +15,20 @@
 // A [Delta] says which dots of some ranges are live. It is merged whole or not at all, and the receiver then has all that the
 // sender had at one instant. Otherwise the deletion of an overwritten value could spread without the new value.
 //
-//	ledger.go         the replica, and the merge
-//	entry.go          the encoding of a write
-//	writer.go         the entries by dot, for replication
-//	snapshot.go       the entries by key, for readers without a lock
-//	snapshot_tree.go  the hash trie of a snapshot
-//	write.go          local writes
-//	counter.go        local writes to counters
-//	counter_tally.go  how a counter is removed while others add to it
-//	import.go         support for importing backups
-//	delta.go          deltas, and their encoding in pages
-//	backlog.go        what a peer or a file still lacks
-//	link.go           anti-entropy: the sender
-//	receiver.go       anti-entropy: the receiver
+//	ledger.go          the replica, and the merge
+//	entry.go           the encoding of a write
+//	writer.go          the entries by dot, for replication
+//	snapshot.go        the entries by key, for readers without a lock
+//	snapshot_tree.go   the hash trie of a snapshot
+//	snapshot_order.go  the sorted keys of a snapshot
+//	write.go           local writes
+//	counter.go         local writes to counters
+//	counter_tally.go   how a counter is removed while others add to it
+//	import.go          support for importing backups
+//	delta.go           deltas, and their encoding in pages
+//	backlog.go         what a peer or a file still lacks
+//	link.go            anti-entropy: the sender
+//	receiver.go        anti-entropy: the receiver
 //
 // The folder spin has models of the removal and of the link for the Spin model checker. checker_test.go compares the code with
 // a naive model.

@@ -3,6 +3,7 @@ package ledger
 import (
 	"iter"
 	"slices"
+	"strings"
 )
 
 // Snapshot is the read side of a ledger: its entries at one instant, by field and key. It includes entries that have
@@ -25,10 +26,11 @@ type Snapshot struct {
 	outdated chan struct{}
 }
 
-// fieldTree has the entries of a field.
+// fieldTree has the entries of a field twice: by the hashes of their keys, and sorted.
 type fieldTree struct {
 	field Field
 	tree
+	order *order
 }
 
 // Outdated returns a channel that is closed when the ledger has a later snapshot.
@@ -65,11 +67,11 @@ func (s *Snapshot) search(field Field) (from int) {
 }
 
 // emptyTree stands for every field without entries. It is never changed.
-var emptyTree tree
+var emptyTree fieldTree
 
-func (s *Snapshot) tree(field Field) *tree {
+func (s *Snapshot) tree(field Field) *fieldTree {
 	if i := s.search(field); i < len(s.fields) && s.fields[i].field == field {
-		return &s.fields[i].tree
+		return &s.fields[i]
 	}
 	return &emptyTree
 }
@@ -93,10 +95,33 @@ func (s *Snapshot) All(field Field) iter.Seq[[]Slot] {
 	}
 }
 
+// Range selects the keys that begin with Prefix, and are not less than From. The zero value selects all.
+type Range struct{ Prefix, From string }
+
+// Contains reports whether r selects a key.
+func (r Range) Contains(key string) bool { return key >= r.From && strings.HasPrefix(key, r.Prefix) }
+
+// Ascending yields the result of Get for the keys of a field in a range, in ascending order. Its time is proportional to the
+// number of keys that it yields.
+func (s *Snapshot) Ascending(field Field, keys Range) iter.Seq[[]Slot] {
+	return func(yield func([]Slot) bool) {
+		t := s.tree(field)
+		var slots []Slot
+		t.order.ascend(max(keys.Prefix, keys.From), func(e *Entry) bool {
+			if len(slots) > 1 { // e is a further entry of the last key
+				slots = slots[1:]
+				return true
+			}
+			slots = t.get(e.Key())
+			return keys.Contains(e.Key()) && yield(slots)
+		})
+	}
+}
+
 // ChangedKeys returns the sorted keys of a field whose entries differ between two snapshots of the same ledger. Its time is
 // proportional to the number of these keys.
 func (s *Snapshot) ChangedKeys(field Field, other *Snapshot) []string {
-	keys := s.tree(field).appendChangedKeys(nil, other.tree(field))
+	keys := s.tree(field).appendChangedKeys(nil, &other.tree(field).tree)
 	slices.Sort(keys)
 	return keys
 }
@@ -146,11 +171,10 @@ func (s *Snapshot) with(created, deleted []*Entry) *Snapshot {
 	note(created, 1)
 	note(deleted, -1)
 	for field, slots := range changes {
-		slices.SortFunc(slots, compareSlots)
 		if t := s.tree(field); t == &emptyTree {
-			next.fields = append(next.fields, fieldTree{field, t.toggle(slots, 0)})
+			next.fields = append(next.fields, t.with(field, slots))
 		} else {
-			next.fields[s.search(field)].tree = t.toggle(slots, 0)
+			next.fields[s.search(field)] = t.with(field, slots)
 		}
 	}
 	if len(next.fields) > len(s.fields) {
@@ -158,4 +182,15 @@ func (s *Snapshot) with(created, deleted []*Entry) *Snapshot {
 	}
 	next.fields = slices.DeleteFunc(next.fields, func(f fieldTree) bool { return f.isEmpty() })
 	return next
+}
+
+// with returns a copy of t in which each of the slots is removed if t has it, and added otherwise. It sorts the slots.
+func (t *fieldTree) with(field Field, slots []Slot) fieldTree {
+	entries := make([]*Entry, len(slots))
+	for i, slot := range slots {
+		entries[i] = slot.Entry
+	}
+	slices.SortFunc(entries, compareEntries)
+	slices.SortFunc(slots, compareSlots)
+	return fieldTree{field, t.toggle(slots, 0), t.order.toggle(entries)}
 }

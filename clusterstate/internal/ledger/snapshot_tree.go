@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"hash/maphash"
 	"slices"
-	"strings"
 )
 
 // tree is a persistent hash trie with the entries of one field, from which a Snapshot serves reads without a lock. A change
@@ -47,7 +46,7 @@ func compareSlots(a, b Slot) int {
 	if a.hash != b.hash {
 		return cmp.Compare(a.hash, b.hash)
 	}
-	return cmp.Or(strings.Compare(a.Key(), b.Key()), cmp.Compare(a.writer, b.writer), cmp.Compare(a.number, b.number))
+	return compareEntries(a.Entry, b.Entry)
 }
 
 func (t *tree) isEmpty() bool { return t.children == nil && len(t.slots) == 0 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 )
@@ -89,13 +90,12 @@ func (k keySubject) read(kv *kvv1.KVState) ([]admin.KVEntry, error) {
 // entries yields the selected values, and then the counters that no value hides.
 func (k keySubject) entries(kv *kvv1.KVState) iter.Seq[admin.KVEntry] {
 	return func(yield func(admin.KVEntry) bool) {
-		for key, value := range selected(k, kv.Values.All(), kv.Values.Get) {
+		for key, value := range selected(k, kv.Values.WithPrefix(k.start())) {
 			if !yield(admin.KVEntry{Key: key, Value: append([]byte{}, value.Data...)}) {
 				return
 			}
 		}
-		counter := func(key string) (int64, bool) { return kv.Counters.Get(key), kv.Counters.Has(key) }
-		for key, sum := range selected(k, kv.Counters.All(), counter) {
+		for key, sum := range selected(k, kv.Counters.WithPrefix(k.start())) {
 			if _, isHidden := kv.Values.Get(key); !isHidden && !yield(admin.KVEntry{Key: key, Counter: &sum}) {
 				return
 			}
@@ -103,17 +103,11 @@ func (k keySubject) entries(kv *kvv1.KVState) iter.Seq[admin.KVEntry] {
 	}
 }
 
-// selected yields the selected part of a sorted map.
-func selected[V any](k keySubject, all iter.Seq2[string, V], get func(string) (V, bool)) iter.Seq2[string, V] {
+// selected yields the selected keys among those that begin with k.start. A single key is the first of these.
+func selected[V any](k keySubject, candidates clusterstate.Subset[string, V]) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		if k.Key != "" {
-			if value, exists := get(k.Key); exists {
-				yield(k.Key, value)
-			}
-			return
-		}
-		for key, value := range all {
-			if key >= k.Prefix && (!k.selects(key) || !yield(key, value)) {
+		for key, value := range candidates.All() {
+			if !k.selects(key) || !yield(key, value) {
 				return
 			}
 		}

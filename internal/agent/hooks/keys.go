@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -22,6 +23,9 @@ func NewForKeys(entry settings.KeyHook, dir string) (Hook, error) {
 	return Hook{p, keySubject{entry}, fmt.Sprintf("%q %q %q", entry.Program, entry.Key, entry.Prefix)}, err
 }
 
+// start returns what all selected keys begin with.
+func (k keySubject) start() string { return cmp.Or(k.Key, k.Prefix) }
+
 func (k keySubject) selects(key string) bool {
 	if k.Key != "" {
 		return key == k.Key
@@ -35,8 +39,8 @@ func (k keySubject) follow(ctx context.Context, set *Set) (source, error) {
 	}
 	s := &keySource{keySubject: k, node: set.node, kv: kvv1.NewKVState(set.store), wake: make(chan struct{}, 1)}
 	begun := make(chan struct{}, 2)
-	s.node.Go(func() { wakeForBatches(s, s.kv.Values.Batches(ctx, k.selects), begun) })
-	s.node.Go(func() { wakeForBatches(s, s.kv.Counters.Batches(ctx, k.selects), begun) })
+	s.node.Go(func() { wakeForBatches(s, s.kv.Values.WithPrefix(k.start()).Batches(ctx, k.selects), begun) })
+	s.node.Go(func() { wakeForBatches(s, s.kv.Counters.WithPrefix(k.start()).Batches(ctx, k.selects), begun) })
 	s.node.Go(func() { s.wakeWhenCurrent(ctx) })
 	for range cap(begun) { // so that no change falls between the first run and the watches
 		if err := s.node.WaitSignal(ctx, begun); err != nil {

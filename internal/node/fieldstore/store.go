@@ -67,11 +67,11 @@ type FieldID struct{ Type, Number uint32 }
 type Handle interface {
 	// Get returns a key, which may exist and be unreadable.
 	Get(key any) (row Row, exists bool)
-	// Rows yields the keys that a filter accepts in their order. It begins behind the key after unless that is nil, and
-	// ends after limit keys unless that is 0.
-	Rows(filter func(key any) bool, after any, limit int) iter.Seq[Row]
-	// Batches yields the readable keys, and then their changes.
-	Batches(ctx context.Context, filter func(key any) bool) iter.Seq[[]Row]
+	// Rows yields the keys whose text begins with a prefix, in their order. It begins behind the key after unless that is nil,
+	// and ends after limit keys unless that is 0.
+	Rows(prefix string, after any, limit int) iter.Seq[Row]
+	// Batches yields the readable keys whose text begins with a prefix, and then their changes.
+	Batches(ctx context.Context, prefix string) iter.Seq[[]Row]
 
 	// Set replaces a value, unless the merge rule keeps the present one.
 	Set(key, value any) (Outcome, error)

@@ -1,10 +1,8 @@
 package typedstate
 
 import (
-	"fmt"
 	"net/url"
 	"strconv"
-	"strings"
 )
 
 // Query selects keys of a field. Get uses Key, Changes uses Prefix, and Entries uses all but Key.
@@ -48,9 +46,4 @@ func (q Query) Values() url.Values {
 		values.Set("limit", strconv.Itoa(q.Limit))
 	}
 	return values
-}
-
-// accepts reports whether the text of a key has the prefix.
-func (q Query) accepts(key any) bool {
-	return q.Prefix == "" || key != nil && strings.HasPrefix(fmt.Sprint(key), q.Prefix)
 }

@@ -49,7 +49,7 @@ func (s *Service) Entries(ctx context.Context, q Query) (iter.Seq[Entry], error)
 		}
 	}
 	return func(yield func(Entry) bool) {
-		for row := range s.store.Open(f.Field).Rows(q.accepts, after, q.Limit) {
+		for row := range s.store.Open(f.Field).Rows(q.Prefix, after, q.Limit) {
 			if !yield(f.entryOf(row)) {
 				return
 			}
@@ -66,7 +66,7 @@ func (s *Service) Changes(ctx context.Context, q Query) (iter.Seq[[]Entry], erro
 	}
 	return func(yield func([]Entry) bool) {
 		isFirst := true
-		for batch := range s.store.Open(f.Field).Batches(ctx, q.accepts) {
+		for batch := range s.store.Open(f.Field).Batches(ctx, q.Prefix) {
 			for len(batch) > 0 {
 				group := f.firstChanges(batch)
 				batch = batch[len(group):]
