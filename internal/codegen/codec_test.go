@@ -2,6 +2,7 @@ package codegen_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"unsafe"
 
@@ -134,6 +135,13 @@ func TestNilIsEmptyMessage(t *testing.T) {
 	}
 	if (&hearsayv1.Envelope{Delta: &hearsayv1.MembershipDelta{}}).Equal(&hearsayv1.Envelope{}) {
 		t.Error("a field with an empty message equals an absent field")
+	}
+}
+
+func TestAppendingToNilAllocatesOnlyTheResult(t *testing.T) {
+	m := hearsayv1.MembershipDelta{Records: slices.Repeat([]hearsayv1.NodeRecord{{ID: "a", Owner: make([]byte, 100)}}, 500)}
+	if allocs := testing.AllocsPerRun(20, func() { m.AppendTo(nil) }); allocs > 1 {
+		t.Errorf("%v allocations", allocs)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/compactjson"
 	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/internal/descriptor"
 )
@@ -25,6 +26,9 @@ type Message interface {
 	// message.
 	ProtoDescriptor() (set, name string)
 }
+
+// noRequiredFields holds because the generator refuses them. It saves a walk through the message in each step of a conversion.
+const noRequiredFields = true
 
 // Options are options for the JSON text. The functions Marshal and Unmarshal use the zero
 // value.
@@ -59,21 +63,21 @@ func (o Options) Marshal(m Message) ([]byte, error) {
 		return nil, fmt.Errorf("wirejson: %w", err)
 	}
 	dynamic := dynamicpb.NewMessage(d)
-	if err := proto.Unmarshal(m.AppendTo(nil), dynamic); err != nil {
+	if err := (proto.UnmarshalOptions{AllowPartial: noRequiredFields}).Unmarshal(m.AppendTo(nil), dynamic); err != nil {
 		return nil, fmt.Errorf("wirejson: %w", err)
 	}
-	options := protojson.MarshalOptions{UseProtoNames: o.ProtoNames, EmitUnpopulated: o.Unpopulated, Resolver: types}
+	options := protojson.MarshalOptions{
+		UseProtoNames: o.ProtoNames, EmitUnpopulated: o.Unpopulated, Resolver: types, AllowPartial: noRequiredFields,
+	}
 	text, err := options.Marshal(dynamic)
 	if err != nil {
 		return nil, fmt.Errorf("wirejson: %w", err)
 	}
-	// protojson adds random spaces, which this removes.
-	var b bytes.Buffer
 	if o.Indent == "" {
-		err = json.Compact(&b, text)
-	} else {
-		err = json.Indent(&b, text, "", o.Indent)
+		return compactjson.InPlace(text), nil
 	}
+	var b bytes.Buffer
+	err = json.Indent(&b, text, "", o.Indent)
 	return b.Bytes(), err
 }
 
@@ -87,11 +91,11 @@ func (o Options) Unmarshal(b []byte, m Message) error {
 		return fmt.Errorf("wirejson: %w", err)
 	}
 	dynamic := dynamicpb.NewMessage(d)
-	options := protojson.UnmarshalOptions{DiscardUnknown: o.IgnoreUnknown, Resolver: types}
+	options := protojson.UnmarshalOptions{DiscardUnknown: o.IgnoreUnknown, Resolver: types, AllowPartial: noRequiredFields}
 	if err := options.Unmarshal(b, dynamic); err != nil {
 		return fmt.Errorf("wirejson: %w", err)
 	}
-	raw, err := proto.Marshal(dynamic)
+	raw, err := proto.MarshalOptions{AllowPartial: noRequiredFields}.Marshal(dynamic)
 	if err != nil {
 		return fmt.Errorf("wirejson: %w", err)
 	}

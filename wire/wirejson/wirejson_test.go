@@ -2,7 +2,12 @@ package wirejson_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/dynamicpb"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -26,6 +31,33 @@ func TestEnvelopesSurviveJSON(t *testing.T) {
 			t.Fatalf("%v: %s", err, text)
 		}
 	}
+}
+
+// The protobuf module needs two steps in each direction. Any further walk through the message allocates for each record.
+func TestConversionsAddNoStepToThoseOfProtobuf(t *testing.T) {
+	const records = 200
+	m := &hearsayv1.MembershipDelta{Records: slices.Repeat([]hearsayv1.NodeRecord{{ID: "a", Version: 1}}, records)}
+	d, encoded := wiretest.Descriptor[hearsayv1.MembershipDelta](t), m.AppendTo(nil)
+	text, err := wirejson.Marshal(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	compare := func(what string, own, bare func()) {
+		if got, least := testing.AllocsPerRun(5, own), testing.AllocsPerRun(5, bare); got > least+records/2 {
+			t.Errorf("%s allocates %v times, and its bare steps %v times", what, got, least)
+		}
+	}
+	compare("Marshal", func() { _, _ = wirejson.Marshal(m) }, func() {
+		dynamic := dynamicpb.NewMessage(d)
+		_ = proto.UnmarshalOptions{AllowPartial: true}.Unmarshal(encoded, dynamic)
+		_, _ = protojson.MarshalOptions{AllowPartial: true}.Marshal(dynamic)
+	})
+	compare("Unmarshal", func() { _ = wirejson.Unmarshal(text, m) }, func() {
+		dynamic := dynamicpb.NewMessage(d)
+		_ = protojson.UnmarshalOptions{AllowPartial: true}.Unmarshal(text, dynamic)
+		_, _ = proto.MarshalOptions{AllowPartial: true}.Marshal(dynamic)
+		_ = m.Unmarshal(encoded)
+	})
 }
 
 // foreign is a message with an invalid descriptor.

@@ -1,27 +1,27 @@
 package messagejson
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/compactjson"
 )
 
 // Package protojson has no limit for its output. So it reads a message through the views in this file, which count what it is
 // about to write, and apply the style.
 
 // marshal returns an encoded message as JSON on one line.
-func marshal(types *dynamicpb.Types, s style, d protoreflect.MessageDescriptor, encoded []byte) (_ []byte, err error) {
+func marshal(t *linkedType, s style, encoded []byte) (_ []byte, err error) {
 	defer catch(&err)
-	message := dynamicpb.NewMessage(d)
-	if err := (proto.UnmarshalOptions{Resolver: types}).Unmarshal(encoded, message); err != nil {
+	message := dynamicpb.NewMessage(t.descriptor)
+	if err := (proto.UnmarshalOptions{Resolver: t.types, AllowPartial: t.requiresNothing}).Unmarshal(encoded, message); err != nil {
 		return nil, err
 	}
-	return toJSON(types, s, message)
+	return toJSON(t.types, s, message)
 }
 
 // toJSON is marshal for a decoded message, which may lack required fields.
@@ -33,13 +33,9 @@ func toJSON(types *dynamicpb.Types, s style, message protoreflect.Message) (_ []
 	if err != nil {
 		return nil, err
 	}
-	var line bytes.Buffer
-	if err := json.Compact(&line, text); err != nil { // protojson adds random spaces
-		return nil, err
-	}
-	text = line.Bytes()
+	text = compactjson.InPlace(text)
 	if s == valueStyle {
-		text = []byte(separatorEscaper.Replace(line.String()))
+		text = escapeSeparators(text)
 	}
 	if len(text) > limits[s].bytes {
 		return nil, p.limitError()
@@ -144,6 +140,9 @@ func (m *printedMessage) Range(yield func(protoreflect.FieldDescriptor, protoref
 		if !yield(f, value) {
 			return
 		}
+	}
+	if m.Descriptor().ExtensionRanges().Len() == 0 {
+		return
 	}
 	for f := range m.Message.Range {
 		if !f.IsExtension() {

@@ -1,6 +1,7 @@
 package messagejson
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -46,7 +47,15 @@ const (
 	nullValueName  = "google.protobuf.NullValue"
 )
 
-var separatorEscaper = strings.NewReplacer("\u2028", `\u2028`, "\u2029", `\u2029`)
+// escapeSeparators escapes U+2028 and U+2029. It copies only a text that has them.
+func escapeSeparators(text []byte) []byte {
+	for _, separator := range []rune{'\u2028', '\u2029'} {
+		if bytes.ContainsRune(text, separator) {
+			text = bytes.ReplaceAll(text, []byte(string(separator)), fmt.Appendf(nil, `\u%04x`, separator))
+		}
+	}
+	return text
+}
 
 // byNumber is a field that protojson, which sorts by Index, puts in the order of the numbers.
 type byNumber struct{ protoreflect.FieldDescriptor }

@@ -45,12 +45,12 @@ func valueJSON(s *Schema, name string, encoded []byte) ([]byte, error) {
 
 func encodeText(t *testing.T, s *Schema, name, text string) []byte {
 	t.Helper()
-	types, d, err := s.message(name)
+	linked, err := s.message(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	message := dynamicpb.NewMessage(d)
-	if err := (prototext.UnmarshalOptions{Resolver: types}).Unmarshal([]byte(text), message); err != nil {
+	message := dynamicpb.NewMessage(linked.descriptor)
+	if err := (prototext.UnmarshalOptions{Resolver: linked.types}).Unmarshal([]byte(text), message); err != nil {
 		t.Fatal(err)
 	}
 	encoded, _ := proto.Marshal(message)

@@ -33,11 +33,11 @@ func (t *Type) Encode(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		_, d, err := schema.message(t.name)
+		linked, err := schema.message(t.name)
 		if err != nil {
 			return nil, err
 		}
-		return nil, proto.CheckInitialized(dynamicpb.NewMessage(d))
+		return nil, proto.CheckInitialized(dynamicpb.NewMessage(linked.descriptor))
 	}
 	encoded, err := schema.unmarshal(callStyle, t.name, text, maxMessageBytes)
 	if err != nil {

@@ -23,19 +23,19 @@ const (
 
 // unmarshal returns the encoded message for its JSON. It stops with ErrTooLarge when the message is certain to have more than
 // maxBytes. The result can still be larger.
-func unmarshal(types *dynamicpb.Types, s style, d protoreflect.MessageDescriptor, text []byte, maxBytes int) (_ []byte, err error) {
+func unmarshal(t *linkedType, s style, text []byte, maxBytes int) (_ []byte, err error) {
 	defer catch(&err)
-	message := dynamicpb.NewMessage(d)
+	message := dynamicpb.NewMessage(t.descriptor)
 	r := &reader{style: s, maxBytes: maxBytes}
 	options := protojson.UnmarshalOptions{
-		Resolver:       anyResolver{types, r.view},
+		Resolver:       anyResolver{t.types, r.view},
 		RecursionLimit: 2 * limits[s].depth, // protojson counts an Any and its content
 		AllowPartial:   true,                // Marshal checks
 	}
 	if err := options.Unmarshal(text, r.view(message)); err != nil {
 		return nil, err
 	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(message)
+	return proto.MarshalOptions{Deterministic: true, AllowPartial: t.requiresNothing}.Marshal(message)
 }
 
 // reader is the state of one conversion from JSON.

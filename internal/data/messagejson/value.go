@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -31,14 +31,14 @@ func (s *Schema) ToJSON(f *dynamic.Field, value any) ([]byte, error) {
 		return s.marshal(valueStyle, f.Type.Name, v.AppendTo(nil))
 	case dynamic.Enum:
 		return s.enumToJSON(f, v)
+	case string:
+		if !utf8.ValidString(v) {
+			return nil, errors.New("it is not UTF-8")
+		}
 	}
 	wrapper := dynamicpb.NewMessage(wrapperOf(f.Kind))
 	wrapper.Set(wrapper.Descriptor().Fields().Get(0), protoreflect.ValueOf(value))
-	encoded, err := proto.Marshal(wrapper)
-	if err != nil {
-		return nil, errors.New("it is not UTF-8")
-	}
-	return marshal(nil, valueStyle, wrapper.Descriptor(), encoded)
+	return toJSON(nil, valueStyle, wrapper)
 }
 
 // FromJSON returns one value of a field of cluster state for its JSON. Fields have their JSON names or those of the schema.

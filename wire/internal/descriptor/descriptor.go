@@ -33,6 +33,16 @@ type Message interface {
 // registries caches decoded descriptor sets by their encoding.
 var registries sync.Map // string → *protoregistry.Files
 
+// described caches the last result of WithTypes for each name. Without it, each call would hash a whole descriptor set.
+var described sync.Map // string → *description
+
+type description struct {
+	// set tells messages of the same name apart. Comparing it costs nothing if it is the same constant.
+	set     string
+	message protoreflect.MessageDescriptor
+	types   Types
+}
+
 // Of returns the descriptor of a generated message.
 func Of(m Message) (protoreflect.MessageDescriptor, error) {
 	found, _, err := WithTypes(m)
@@ -49,6 +59,11 @@ type Types interface {
 // schema can refer: the types of the schema and its imports, and the well-known types.
 func WithTypes(m Message) (protoreflect.MessageDescriptor, Types, error) {
 	set, name := m.ProtoDescriptor()
+	if cached, ok := described.Load(name); ok {
+		if d := cached.(*description); d.set == set {
+			return d.message, d.types, nil
+		}
+	}
 	files, err := registry(set)
 	if err != nil {
 		return nil, nil, fmt.Errorf("descriptor of %s: %w", name, err)
@@ -61,7 +76,9 @@ func WithTypes(m Message) (protoreflect.MessageDescriptor, Types, error) {
 	if !ok {
 		return nil, nil, fmt.Errorf("descriptor of %s: not a message", name)
 	}
-	return message, types{dynamicpb.NewTypes(files)}, nil
+	d := &description{set, message, types{dynamicpb.NewTypes(files)}}
+	described.Store(name, d)
+	return d.message, d.types, nil
 }
 
 // find searches with own, and with global if that finds nothing.
