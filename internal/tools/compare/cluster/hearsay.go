@@ -174,6 +174,7 @@ func (m *hearsayMember) seesAll(n int) bool {
 			return false
 		}
 	}
+	m.partial = nil // it would count as heap of the node
 	return true
 }
 
