@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/backup"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
@@ -32,22 +33,35 @@ func hasValue(slots []ledger.Slot, now *lazyClock) (found bool) {
 	return found
 }
 
-// Keys implements fieldstore.Store. It counts the existing keys of each field.
+// Keys implements fieldstore.Store.
 func (s typedStore) Keys() map[fieldstore.FieldID]int {
 	snapshot := s.snapshot()
 	now := lazyClock{store: s.Store}
 	counts := make(map[fieldstore.FieldID]int)
 	for _, field := range snapshot.Fields() {
-		if field.Type == 0 { // internal entries of the store
+		isInternal := field.Type == 0
+		if isInternal || field.Type == backup.KVValues.Type {
 			continue
 		}
-		for slots := range snapshot.All(field) {
-			if hasValue(slots, &now) {
-				counts[fieldstore.FieldID(field)]++
-			}
+		if count := countValues(snapshot, field, &now); count > 0 {
+			counts[fieldstore.FieldID(field)] = count
 		}
 	}
 	return counts
+}
+
+// countValues returns the number of existing keys in a field. It looks at them only if some can expire, or are removed counters.
+func countValues(snapshot *ledger.Snapshot, field ledger.Field, now *lazyClock) int {
+	count, allHaveValues := snapshot.Keys(field)
+	if allHaveValues {
+		return count
+	}
+	for slots := range snapshot.All(field) {
+		if !hasValue(slots, now) {
+			count--
+		}
+	}
+	return count
 }
 
 // Open implements fieldstore.Store.

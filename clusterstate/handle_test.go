@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/backup"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -240,6 +242,29 @@ func TestSubsetSeesTheWritesOfItsUpdate(t *testing.T) {
 	if want := []string{"b", "b2", "b3", "b4", "b6"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q and the error %v, want %q", got, err, want)
 	}
+}
+
+// "hearsay kv list" asks for these counts. Only a look at an entry that expires reads the clock.
+func TestKeysAreCountedWithoutThoseOfKV(t *testing.T) {
+	looks := 0
+	store := newBinding(func() time.Time { looks++; return fixedTime() }).store
+	plain, expiring := ledger.Field{Type: 7, Number: 1}, ledger.Field{Type: 7, Number: 2}
+	expect := func(want map[fieldstore.FieldID]int, wantsLook bool, ops ...ledger.Op) {
+		t.Helper()
+		if err := store.ledger.Write(0, ops...); err != nil {
+			t.Fatal(err)
+		}
+		looks = 0
+		if got := (typedStore{store}).Keys(); !maps.Equal(got, want) || (looks > 0) != wantsLook {
+			t.Errorf("got %v after %d looks at the clock, want %v", got, looks, want)
+		}
+	}
+	want := map[fieldstore.FieldID]int{fieldstore.FieldID(plain): 2}
+	expect(want, false, ledger.Op{Field: plain, Key: "a"}, ledger.Op{Field: plain, Key: "b"}, ledger.Op{Field: backup.KVValues, Key: "a", Expires: 1})
+	expect(want, true, ledger.Op{Field: expiring, Key: "a", Expires: 1})
+	want[fieldstore.FieldID(expiring)] = 1
+	expect(want, true, ledger.Op{Field: expiring, Key: "b"})
+	expect(want, false, ledger.Op{Kind: ledger.Remove, Field: expiring, Key: "a"})
 }
 
 // BenchmarkGet compares Get with Load of a sync.Map, for keys of 16 bytes. It should take at most twice as long. Both run in

@@ -31,6 +31,10 @@ type fieldTree struct {
 	field Field
 	tree
 	order *order
+	// keys counts the keys that have entries.
+	keys int
+	// doubtful counts the entries with which a key can lack a value: those that expire, and the resets of counters.
+	doubtful int
 }
 
 // Outdated returns a channel that is closed when the ledger has a later snapshot.
@@ -78,6 +82,12 @@ func (s *Snapshot) tree(field Field) *fieldTree {
 
 // Get returns the entries of a key, sorted by writer. There are several after concurrent writes, and in a counter.
 func (s *Snapshot) Get(field Field, key string) []Slot { return s.tree(field).get(key) }
+
+// Keys returns the number of keys in a field. allHaveValues is false if some may have expired, or be counters that were removed.
+func (s *Snapshot) Keys(field Field) (count int, allHaveValues bool) {
+	t := s.tree(field)
+	return t.keys, t.doubtful == 0
+}
 
 // All yields the result of Get for each key of a field. The order differs between processes.
 func (s *Snapshot) All(field Field) iter.Seq[[]Slot] {
@@ -192,5 +202,21 @@ func (t *fieldTree) with(field Field, slots []Slot) fieldTree {
 	}
 	slices.SortFunc(entries, compareEntries)
 	slices.SortFunc(slots, compareSlots)
-	return fieldTree{field, t.toggle(slots, 0), t.order.toggle(entries)}
+	next := fieldTree{field, t.toggle(slots, 0), t.order.toggle(entries), t.keys, t.doubtful}
+	for len(slots) > 0 {
+		before, after := t.get(slots[0].Key()), next.get(slots[0].Key())
+		next.keys += min(len(after), 1) - min(len(before), 1)
+		next.doubtful += countDoubtful(after) - countDoubtful(before)
+		slots = slots[len(firstKey(slots)):]
+	}
+	return next
+}
+
+func countDoubtful(slots []Slot) (count int) {
+	for _, s := range slots {
+		if s.expires != 0 || s.IsReset() {
+			count++
+		}
+	}
+	return count
 }

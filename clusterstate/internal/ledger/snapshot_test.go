@@ -92,6 +92,9 @@ func TestAscendingYieldsARangeInOrder(t *testing.T) {
 			checkOrder(t, root, true)
 		}
 		all := slices.SortedFunc(s.All(values), func(a, b []Slot) int { return strings.Compare(a[0].Key(), b[0].Key()) })
+		if count, allHaveValues := s.Keys(values); count != len(all) || !allHaveValues {
+			t.Fatalf("Keys returns %d and %t for %d values", count, allHaveValues, len(all))
+		}
 		key := fmt.Sprintf("%04d", random.IntN(keys))
 		for _, r := range []Range{{}, {Prefix: key[:1+random.IntN(4)]}, {From: key}, {Prefix: key[:2], From: key}} {
 			want := slices.DeleteFunc(slices.Clone(all), func(slots []Slot) bool { return !r.Contains(slots[0].Key()) })

@@ -17,7 +17,8 @@ type Store interface {
 	// Schema returns the FileDescriptorSet of a type from its member, which may be this one.
 	Schema(ctx context.Context, t BoundType) (string, error)
 
-	// Keys counts the keys of each field that has any, whether or not a schema can read them.
+	// Keys counts the keys of each field that has any, whether or not a schema can read them. It omits those of
+	// hearsay kv.
 	Keys() map[FieldID]int
 	// Open returns the handle of a field.
 	Open(f *Field) Handle

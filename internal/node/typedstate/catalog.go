@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
-	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // Catalog lists the fields. It asks all members anew, unless isLocal is true.
@@ -17,7 +16,7 @@ func (s *Service) Catalog(ctx context.Context, isLocal bool) (Catalog, error) {
 	if err != nil {
 		return Catalog{}, err
 	}
-	catalog, keys := Catalog{Fields: []FieldInfo{}, Gaps: slices.Clone(survey.gaps)}, s.keys()
+	catalog, keys := Catalog{Fields: []FieldInfo{}, Gaps: slices.Clone(survey.gaps)}, s.store.Keys()
 	undescribed := maps.Clone(keys)
 	for _, typeID := range slices.Sorted(maps.Keys(survey.messages)) {
 		m := survey.messages[typeID]
@@ -41,13 +40,6 @@ func (s *Service) Catalog(ctx context.Context, isLocal bool) (Catalog, error) {
 	}
 	slices.SortStableFunc(catalog.Fields, compareFields)
 	return catalog, nil
-}
-
-// keys is Store.Keys without those of hearsay kv.
-func (s *Service) keys() map[fieldstore.FieldID]int {
-	keys := s.store.Keys()
-	maps.DeleteFunc(keys, func(id fieldstore.FieldID, _ int) bool { return id.Type == state.TypeID(kvName) })
-	return keys
 }
 
 // infos returns the widest descriptions of all fields, with the names of their first versions. They conflict if they share

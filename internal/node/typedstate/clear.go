@@ -56,7 +56,7 @@ func (s *Service) clearUnused(ctx context.Context, survey *survey, c Clearing) (
 	if err != nil {
 		return 0, err
 	}
-	ids := slices.SortedFunc(maps.Keys(s.keys()), func(a, b fieldstore.FieldID) int { return cmp.Compare(a.Number, b.Number) })
+	ids := slices.SortedFunc(maps.Keys(s.store.Keys()), func(a, b fieldstore.FieldID) int { return cmp.Compare(a.Number, b.Number) })
 	ids = slices.DeleteFunc(ids, func(id fieldstore.FieldID) bool { return id.Type != typeID || number != nil && id.Number != *number })
 	if len(ids) == 0 && survey.messages[typeID] == nil { // probably a misspelling
 		return 0, errorf(ErrUnknownField, `%.200q has no keys to clear: give a name as "hearsay field list" shows it, where a dropped field has only a number`, c.Name)
