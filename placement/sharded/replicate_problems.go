@@ -17,6 +17,8 @@ type keyProblem struct {
 	reason string
 	// isFinal is true if only another write of the key can help.
 	isFinal bool
+	// isUnreadable is true if the leaseholder lacks the key because the follower's Store cannot read it.
+	isUnreadable bool
 }
 
 func problemOf(p *shardedv1.KeyProblem) *keyProblem {

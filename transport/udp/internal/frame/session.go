@@ -84,7 +84,7 @@ const (
 	maxIdleSweeps = 2
 )
 
-// sweep releases the ciphers of idle sessions. A cipher is three quarters of a session's memory, and takes only
+// sweep releases the ciphers of idle sessions. A cipher is most of a session's memory, and takes only
 // microseconds to derive again, while most members of a large cluster send a datagram every few minutes. The replay window stays.
 func (p *peerSessions) sweep() {
 	for element := p.byUse.Front(); element != nil; element = element.Next() {

@@ -28,13 +28,14 @@ func TestReplayWindowAgainstModel(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var window replayWindow
 		model := simpleWindow{seen: map[uint64]bool{}}
-		at := rapid.Uint64Range(1, math.MaxUint64-100_000).Draw(t, "start")
+		at := rapid.Uint64Range(1, math.MaxUint64-1<<25).Draw(t, "start")
 		for range rapid.IntRange(1, 400).Draw(t, "datagrams") {
 			step := rapid.OneOf(
 				rapid.Int64Range(-3, 3),
 				rapid.Int64Range(-70, 70),
 				rapid.Int64Range(-windowDatagrams-5, windowDatagrams+5),
 				rapid.Int64Range(-5000, 5000),
+				rapid.Int64Range(1<<16-5, 1<<16+5), // the same lowest bits
 			).Draw(t, "step")
 			counter := at + uint64(step)
 			if step < 0 && counter > at || counter == 0 {
@@ -50,6 +51,30 @@ func TestReplayWindowAgainstModel(t *testing.T) {
 			at = model.highest
 		}
 	})
+}
+
+// Among 128 members, a node gets one in 127 of a member's datagrams.
+func TestReplayWindowTakesBlocksOnlyForABusySender(t *testing.T) {
+	var w replayWindow
+	model := simpleWindow{seen: map[uint64]bool{}}
+	receive := func(datagrams int, step uint64) {
+		for range datagrams {
+			counter := model.highest + step
+			w.mark(counter)
+			model.mark(counter)
+			for earlier := counter - min(counter-1, windowDatagrams); earlier <= counter; earlier++ {
+				if w.isNew(earlier) != model.isNew(earlier) {
+					t.Fatalf("counter %d after %d: new %v", earlier, counter, w.isNew(earlier))
+				}
+			}
+		}
+	}
+	receive(600, 127) // beyond 16 bits
+	if w.blocks != nil {
+		t.Error("a few counters have taken the blocks")
+	}
+	receive(2*listedCounters, 3)
+	receive(20, 127)
 }
 
 func TestReplayWindowAtItsLimits(t *testing.T) {
