@@ -74,7 +74,7 @@ package sharded
 //	peer*.go            calls between members, their authentication, missing links, and members that are too old
 //	tenure*.go          a leaseholder's takeover and in-sync sets; tenure_rules.go says why no confirmed change is lost
 //	replicate_*.go      followers, and the messages that move data
-//	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
+//	repair_*.go         values that the Store cannot read: how they are found, restored, replaced, or copied as lost
 //	store_*.go          what a DurableStore keeps, to which quorum it belongs, abandoned replicas, and troubled disks
 //	operator.go         the decisions of an operator: accepting a loss, and what becomes of replicas that return
 //	clock.go            the service's use of the cluster time, and the monotonic time

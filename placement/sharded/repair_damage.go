@@ -14,7 +14,8 @@ import (
 // key, on the leaseholder or a follower, and repair_fetch.go gets it back from another replica. Meanwhile requests for the key
 // wait, and replication retries it like any key that fails (replicate_problems.go), unless it is lost (repair_lost.go).
 //
-// A damaged key must keep its entry. A new version would outdate the intact values on the other replicas.
+// A damaged key must keep its entry. A new version would outdate the intact values on the other replicas. Only if there are
+// none does the key get other data (repair_fallback.go).
 
 // damage marks one unreadable value. shard.mu protects the fields from mayBeChanged on, and the others never change.
 type damage struct {
@@ -24,6 +25,8 @@ type damage struct {
 	sum     uint64
 	cause   error
 	foundAt time.Time
+	// awaitedIn is the tenure whose requests were running then, and may await the confirmation of the entry. It may be nil.
+	awaitedIn *tenure
 	// mayBeChanged is true if a failed handler may have written the key. Data that becomes readable must then match sum.
 	mayBeChanged bool
 	// failure says why the last attempt has not repaired the key, or is nil.
@@ -127,7 +130,11 @@ func (sh *shard) mark(e keyindex.Entry, sum uint64, cause error) (isMarked bool)
 	if r.damaged == nil {
 		r.damaged = map[string]*damage{}
 	}
-	r.damaged[e.Key] = &damage{entry: e, sum: sum, cause: cause, foundAt: sh.s.node.Now()}
+	d := &damage{entry: e, sum: sum, cause: cause, foundAt: sh.s.node.Now()}
+	if t := sh.tenure; t != nil && t.users > 0 {
+		d.awaitedIn = t
+	}
+	r.damaged[e.Key] = d
 	r.queue = append(r.queue, e.Key)
 	return true
 }

@@ -146,7 +146,7 @@ func (sh *shard) rescueValues(ctx context.Context, source *member) error {
 	keys := slices.Sorted(maps.Keys(sh.repairs.damaged))
 	sh.mu.Unlock()
 	for some := range slices.Chunk(keys, upkeepStepKeys) {
-		if err := sh.repairFrom(ctx, source, some); err != nil {
+		if err := sh.repairFrom(ctx, source, some, sh.restoreValue); err != nil {
 			return err
 		}
 	}

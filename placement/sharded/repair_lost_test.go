@@ -1,7 +1,6 @@
 package sharded
 
 import (
-	"bytes"
 	"errors"
 	"maps"
 	"slices"
@@ -169,23 +168,19 @@ func TestValueIsNotLostWhileACurrentReplicaReadsItsConfirmedVersion(t *testing.T
 	testenv.Slow(t)
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key, holder, intact, emptied := c.keys[0], c.owners[0], c.owners[1], c.owners[2]
-		for _, follower := range c.owners[1:] {
-			c.Cut(holder, follower)
-		}
-		c.client.Go(func() { _ = c.words.Put(c.client.Context(time.Second), key, &word{Value: "unconfirmed"}, 0) })
-		c.until(func() bool { return bytes.Contains(c.disks[holder.ID()].store[key], []byte("unconfirmed")) })
-		forAll(c.owners, (*sim.Node).Crash)
-		c.Heal()
+		c.writeUnconfirmed(key, holder)
 		c.damage(key, holder)
 		delete(c.disks, emptied.ID())
 		forAll(c.owners, (*sim.Node).Start)
-		c.run(2 * time.Minute)
-		c.expectIntact(intact)
-		var note shardedv1.KeyNote
-		c.check(note.Unmarshal(c.disks[emptied.ID()].notes[keyNotePrefix+key]))
-		if note.IsLost {
-			c.t.Error("the key was copied without its value")
+		for range 120 {
+			c.run(time.Second)
+			var note shardedv1.KeyNote
+			c.check(note.Unmarshal(c.disks[emptied.ID()].notes[keyNotePrefix+key]))
+			if note.IsLost {
+				c.t.Fatal("the key was copied without its value")
+			}
 		}
+		c.expectIntact(intact)
 	})
 }
 

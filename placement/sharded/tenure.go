@@ -61,6 +61,8 @@ type tenure struct {
 	waiters []*waiter
 	// tombstoneHorizon is the cluster time, in microseconds, up to which all replicas are to forget their tombstones.
 	tombstoneHorizon uint64
+	// fallbackAt is when it replaces the versions that no replica can read, or zero while no key fails (repair_fallback.go).
+	fallbackAt time.Time
 
 	// movedSince is when the placement chose another member as the next leaseholder, or zero.
 	movedSince time.Time
