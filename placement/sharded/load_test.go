@@ -150,8 +150,15 @@ func (l *load) isUnited() bool {
 	return l.Agreed()
 }
 
-// isCalm also requires that each shard has its copies.
-func (l *load) isCalm() bool { return l.isUnited() && l.isSettled() }
+// isCalm also requires that each shard has its copies, and that no member has yet to enter the placement again.
+func (l *load) isCalm() bool {
+	for _, s := range l.services {
+		if len(s.topology.Load().eligible) < len(l.services) {
+			return false
+		}
+	}
+	return l.isUnited() && l.isSettled()
+}
 
 // awaitLong waits for a condition. A member that often fails stays out for minutes.
 func (l *load) awaitLong(condition func() bool) {

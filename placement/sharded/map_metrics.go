@@ -33,6 +33,14 @@ func (m *mapMeter) add(method string, duration time.Duration, err error) {
 	}
 }
 
+// sum returns a number that rises whenever a count does.
+func (m *mapMeter) sum() (sum int64) {
+	for i := range m {
+		sum += m[i].calls.Load() + m[i].errors.Load() + m[i].micros.Load()
+	}
+	return sum
+}
+
 // addCounters adds the counts to those of a hearsay.Report.
 func (m *mapMeter) addCounters(counters map[string]float64) {
 	for i, operation := range mapOperations {

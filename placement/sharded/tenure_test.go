@@ -199,12 +199,14 @@ func TestBeginningIsReportedDespiteACrash(t *testing.T) {
 		var beginner *sim.Node
 		c.until(func() bool {
 			for _, n := range nodes[2:] {
-				if t := c.services[n.ID()].all[0].tenure; t != nil && t.isServing() {
+				if t := c.services[n.ID()].all[0].tenure; t != nil && t.set.state == epochRecording {
 					beginner = n
 				}
 			}
 			return beginner != nil
 		})
+		c.Cut(c.client, beginner) // the client is the only voter
+		c.run(100 * time.Millisecond)
 		if len(c.begun) > 0 {
 			t.Fatal("the crash comes too late")
 		}
