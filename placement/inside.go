@@ -42,6 +42,16 @@ func (a shardedAPI) Lease(shard int) (fence uint64) {
 	return a.s.lease.fence(shard)
 }
 
+// IsTaken implements inside.Shards.
+func (a shardedAPI) IsTaken(shard int) bool { return a.s.lease.taken[shard].Load() != 0 }
+
+// WatchLeases implements inside.Shards.
+func (a shardedAPI) WatchLeases(changed func(shard int)) {
+	a.s.mu.Lock()
+	defer a.s.mu.Unlock()
+	a.s.lease.onChange = changed
+}
+
 // Release implements inside.Shards.
 func (a shardedAPI) Release(shard int) {
 	a.s.mu.Lock()

@@ -38,6 +38,8 @@ type lease struct {
 	// held has the shards whose locks this member had and wanted in the latest review. Only setFence changes held and
 	// taken.
 	held locks.Bitmap
+	// onChange tells package sharded of each change of taken. Without that package, it does nothing.
+	onChange func(shard int)
 	// table is the table from which owned was computed.
 	table *Table
 	// owned has the shards whose first owner is this member.
@@ -75,6 +77,7 @@ func openLease(s *Shards) (*lease, error) {
 		guard:         newGuard(s),
 		taken:         make([]atomic.Uint64, shards),
 		held:          locks.NewBitmap(shards),
+		onChange:      func(int) {},
 		owned:         locks.NewBitmap(shards),
 		promises:      newPromises(shards),
 		session:       session{state: sessionNone},
@@ -181,6 +184,7 @@ func (q *lease) setFence(shard int, fence uint64) {
 		return
 	}
 	q.hasHeldChanged = true
+	q.onChange(shard)
 	if fence == 0 {
 		q.held.Remove(shard)
 		return

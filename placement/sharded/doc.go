@@ -64,7 +64,7 @@ package sharded
 //
 // # Files
 //
-//	service*.go         the start, the loop that follows the placement, readiness, the stop, and the need for volumes
+//	service*.go         the start, the loop and the shards that it visits, readiness, the stop, and the need for volumes
 //	topology*.go        the snapshot of the other members
 //	shard*.go           one replica, and the expiry of its keys
 //	background.go       the bounds of all work that grows with the data

@@ -172,7 +172,7 @@ func TestRecordedNotesOpen(t *testing.T) {
 			t.Errorf("the key %q has the entry %+v, want the version %v", key, e, want)
 		}
 	}
-	advert := s.advert(nil)
+	advert := s.advert()
 	if missing := s.absences.missingMembers(); advert.Store != 7 || !bytes.Equal(advert.Copies, []byte{3}) || !slices.Equal(missing, []string{"n9"}) {
 		t.Errorf("the member has the store %d and the copies %b, and misses %q", advert.Store, advert.Copies, missing)
 	}

@@ -46,9 +46,9 @@ func (t valueType) hash() uint64 {
 // stake returns how much this member would lose if its type had to give way: nothing, empty replicas, or data.
 func (s *Service) stake() shardedv1.Stake {
 	switch {
-	case !s.isMap || s.hasNothing():
+	case !s.isMap || s.activity.total.entries+s.activity.total.inSets == 0:
 		return shardedv1.StakeNone
-	case s.usedShards().IsEmpty():
+	case s.activity.total.entries == 0:
 		return shardedv1.StakeReplicas
 	}
 	return shardedv1.StakeEntries

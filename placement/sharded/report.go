@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicacalls"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 )
 
 // The kinds of findings. docs/reference/findings.md lists them.
@@ -78,6 +79,8 @@ type reporter struct {
 	// lastRepair has the key and the Store's error of the last of them.
 	lastRepair error
 	findings   []hearsay.Finding
+	// figures has the inputs of the last report, or is nil before the first.
+	figures *figures
 	// logged has the time of the last log line, by kind of finding.
 	logged map[string]time.Time
 }
@@ -172,12 +175,11 @@ func (r *reporter) noteRepair(key string, cause error) {
 	r.lastRepair = fmt.Errorf("key %.200q: %w", key, cause)
 }
 
-// reportRepairs adds the counter of repaired values, and logs the new ones. They are no finding, since nothing is left to do.
-func (r *reporter) reportRepairs(counters map[string]float64, now time.Time) {
+// logRepairs logs the newly repaired values. They are no finding, since nothing is left to do.
+func (r *reporter) logRepairs(now time.Time) {
 	s := r.s
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	counters["values_repaired"] = float64(r.repaired)
 	count, last := r.repaired-r.loggedRepairs, r.lastRepair
 	if count == 0 || now.Sub(r.repairsLoggedAt) < logInterval {
 		return
@@ -264,24 +266,50 @@ func membersOr(ids []string, otherwise string) string {
 	return strings.Join(ids, ", ")
 }
 
-// report gives the node the findings and metrics, and logs the findings.
-func (r *reporter) report(now time.Time) {
+// figures has all that the metrics of the service are made of. It is comparable, so that an idle service need not build them again.
+type figures struct {
+	shardCount
+	failedKeys     int
+	waitingForData int
+	short          int
+	belowCopies    int
+	beginnings     int
+	repaired       int
+	// room is the room on the disk, or -1 without a measurement.
+	room int64
+	pace disk.PaceSummary
+	// requests changes with each request of a Map.
+	requests int64
+}
+
+// report gives the node the findings and metrics, and logs the findings. v covers all shards that are not at rest.
+func (r *reporter) report(v *shardHealth, now time.Time) {
 	s := r.s
-	var v shardHealth
-	servedShards, servedKeys := 0, 0
-	for _, sh := range s.all {
-		sh.mu.Lock()
-		v.add(sh, s.config.Timeout, s.timing.failureDelay(), now)
-		if sh.isServed() {
-			servedShards++
-			servedKeys += sh.Len() - sh.Tombstones
-		}
-		sh.mu.Unlock()
+	findings := r.diagnose(v, now)
+	next := figures{
+		shardCount:     s.activity.total,
+		failedKeys:     v.failedKeys + v.damagedKeys,
+		waitingForData: v.waitingForData,
+		short:          len(v.short),
+		belowCopies:    v.belowCopies,
+		room:           -1,
+		pace:           s.disk.paceSummary(),
+		requests:       s.mapMeter.sum(),
 	}
-	findings := r.diagnose(&v, now)
+	if space := s.space.latest.Load(); space != nil {
+		next.room = max(space.Room(), 0)
+	}
+	r.logRepairs(now)
 	r.mu.Lock()
+	next.beginnings = r.beginnings
+	next.repaired = r.repaired
+	isUnchanged := r.figures != nil && *r.figures == next && len(r.findings)+len(findings) == 0
+	if isUnchanged {
+		r.mu.Unlock()
+		return
+	}
+	r.figures = new(next)
 	r.findings = findings
-	beginnings := r.beginnings
 	var due []hearsay.Finding
 	for _, f := range findings {
 		if r.isLogDue(f.Kind, now) {
@@ -293,37 +321,44 @@ func (r *reporter) report(now time.Time) {
 		}
 	}
 	r.mu.Unlock()
-	gauges := map[string]float64{
-		"keys":                     float64(v.keys),
-		"keys_failed":              float64(v.failedKeys + v.damagedKeys),
-		"keys_served":              float64(servedKeys),
-		"shards_served":            float64(servedShards),
-		"shards_waiting_for_data":  float64(v.waitingForData),
-		"shards_short_of_replicas": float64(len(v.short)),
-		"shards_below_copies":      float64(v.belowCopies),
-	}
-	if space := s.space.latest.Load(); space != nil {
-		gauges["disk_room_bytes"] = float64(max(space.Room(), 0))
-	}
-	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
-	if s.disk.isBatched() {
-		pace := s.disk.paceSummary()
-		counters["commits"] = float64(pace.Commits)
-		counters["commit_seconds"] = pace.Total.Seconds()
-	}
-	if s.repairsValues() {
-		r.reportRepairs(counters, now)
-	}
-	if s.isMap {
-		s.mapMeter.addCounters(counters)
-	}
-	s.node.Report(s.reportName(), hearsay.Report{Findings: findings, Gauges: gauges, Counters: counters})
+	s.node.Report(s.reportName(), hearsay.Report{Findings: findings, Gauges: next.gauges(), Counters: next.counters(s)})
 	for _, f := range due {
 		s.node.Go(func() {
 			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem",
 				"placement", s.config.Placement.Name, "kind", f.Kind, "problem", problemText(f), "remedy", f.Remedy, "finding", f.Kind)
 		})
 	}
+}
+
+func (f *figures) gauges() map[string]float64 {
+	gauges := map[string]float64{
+		"keys":                     float64(f.entries),
+		"keys_failed":              float64(f.failedKeys),
+		"keys_served":              float64(f.servedKeys),
+		"shards_served":            float64(f.served),
+		"shards_waiting_for_data":  float64(f.waitingForData),
+		"shards_short_of_replicas": float64(f.short),
+		"shards_below_copies":      float64(f.belowCopies),
+	}
+	if f.room >= 0 {
+		gauges["disk_room_bytes"] = float64(f.room)
+	}
+	return gauges
+}
+
+func (f *figures) counters(s *Service) map[string]float64 {
+	counters := map[string]float64{"shards_begun_without_data": float64(f.beginnings)}
+	if s.disk.isBatched() {
+		counters["commits"] = float64(f.pace.Commits)
+		counters["commit_seconds"] = f.pace.Total.Seconds()
+	}
+	if s.repairsValues() {
+		counters["values_repaired"] = float64(f.repaired)
+	}
+	if s.isMap {
+		s.mapMeter.addCounters(counters)
+	}
+	return counters
 }
 
 // isLogDue reports whether a kind of finding should be logged now. The caller holds mu.

@@ -139,6 +139,7 @@ func (s *Service) replaceDiscardedTokens(fences []uint64, top *topology) {
 	for shard, fence := range fences {
 		if fence != 0 && fence <= covered && s.mayOwnShards(top) {
 			s.placement.Locks().Drop(shard)
+			s.activity.touch(shard)
 		}
 	}
 }

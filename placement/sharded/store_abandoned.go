@@ -137,6 +137,7 @@ func (sh *shard) checkAbandoned(origin uint64) error {
 		return nil
 	}
 	if !sh.isAbandoned.Swap(true) {
+		sh.s.abandoned.Add(1)
 		sh.session = 0
 		sh.hasReplica = false
 		sh.isParked = false
@@ -161,12 +162,13 @@ func (sh *shard) abandonedError() error {
 }
 
 // hasAbandoned reports whether the member has an abandoned replica. It takes no mutex.
-func (s *Service) hasAbandoned() bool {
-	return slices.ContainsFunc(s.all, func(sh *shard) bool { return sh.isAbandoned.Load() })
-}
+func (s *Service) hasAbandoned() bool { return s.abandoned.Load() > 0 }
 
 // abandonedShards returns the shards of which the member has an abandoned replica, and the number of their keys.
 func (s *Service) abandonedShards() (shards []int, keys int) {
+	if !s.hasAbandoned() {
+		return nil, 0
+	}
 	for _, sh := range s.all {
 		if sh.isAbandoned.Load() {
 			shards = append(shards, sh.number)
@@ -232,5 +234,6 @@ func (sh *shard) tryDiscard(ctx context.Context) (isDropped bool, err error) {
 	}
 	sh.drop()
 	sh.isAbandoned.Store(false)
+	sh.s.abandoned.Add(-1)
 	return true, nil
 }

@@ -169,12 +169,12 @@ func (b *binding) follow(top *topology) {
 	}
 }
 
-// hasDataOfGroup reports whether the member has entries that belong to its present group.
+// hasDataOfGroup reports whether the member had entries of its present group at the last check.
 func (b *binding) hasDataOfGroup() bool {
 	if b.s.disk != nil && b.note().Lineage != b.groupLineage.Load() {
 		return false
 	}
-	return b.s.countData().entries > 0
+	return b.s.activity.total.entries > 0
 }
 
 func (s *Service) usedShards() shardSet {

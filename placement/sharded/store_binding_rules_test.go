@@ -68,9 +68,7 @@ func newIdleService(t *testing.T, values valueType, used ...int) idleService {
 		isMap:    values != "",
 		woken:    make(chan struct{}, 1),
 	}
-	for i := range bindingShards {
-		s.all = append(s.all, &shard{s: s, number: i})
-	}
+	s.makeShards(bindingShards)
 	idle := idleService{s, t, &fixedGroup{}}
 	s.disk = &durableNotes{s: s}
 	s.group = idle.group
@@ -85,6 +83,7 @@ func (s idleService) use(shards ...int) {
 	for _, number := range shards {
 		s.all[number].Set(keyindex.Entry{Key: "key", Version: keyindex.Version{Time: 1}, Size: 1})
 	}
+	s.countRestored()
 }
 
 // join gives the member a lease from a quorum.

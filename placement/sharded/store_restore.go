@@ -51,8 +51,9 @@ func (s *Service) openDisk(store DurableStore) error {
 	}
 	changes := s.disk.restoreEpochs(notes)
 	s.binding.noteKeysRestored()
+	s.countRestored()
 	if len(notes[memberNoteName]) == 0 {
-		changes[memberNoteName] = s.disk.memberNote(s.advert(nil))
+		changes[memberNoteName] = s.disk.memberNote(s.advert())
 	}
 	if err := s.disk.writeAtStart(changes); err != nil {
 		return fmt.Errorf("sharded: %w", err)

@@ -30,6 +30,8 @@ import (
 const (
 	// headroomLifetime is how long a reply without headroom holds writes back. The next write then gets a new one.
 	headroomLifetime = time.Second
+	// idleRefreshInterval is the least time between measurements of a disk that has room, while no shard has work.
+	idleRefreshInterval = 1750 * time.Millisecond
 	// writeOverhead is about what a write takes on a disk beside its key and value.
 	writeOverhead = 128
 )
@@ -48,6 +50,8 @@ type spaceGuard struct {
 	receiving atomic.Int64
 	// advertised is what the advert says, or nil. Only the loop uses it.
 	advertised *shardedv1.DiskSpace
+	// refreshedAt is when the loop has last started a measurement.
+	refreshedAt time.Time
 }
 
 // spaceState is a measurement, and what follows from it. It is immutable.
@@ -88,10 +92,15 @@ func (g *spaceGuard) measure() {
 }
 
 // refresh starts a measurement, because checkpoints and other files change the space without a commit.
-func (g *spaceGuard) refresh() {
-	if g.s.disk == nil || g.s.disk.files == nil || !g.isMeasuring.CompareAndSwap(false, true) {
+func (g *spaceGuard) refresh(now time.Time, isIdle bool) {
+	isRecent := isIdle && !g.isShort() && now.Sub(g.refreshedAt) < idleRefreshInterval
+	if g.s.disk == nil || g.s.disk.files == nil || isRecent {
 		return
 	}
+	if wasMeasuring := g.isMeasuring.Swap(true); wasMeasuring {
+		return
+	}
+	g.refreshedAt = now
 	g.s.node.Go(func() {
 		defer g.isMeasuring.Store(false)
 		g.measure()

@@ -128,6 +128,7 @@ func (sh *shard) beginTenure(fence uint64, top *topology) {
 // restart ends a tenure, so that the next check begins another.
 func (t *tenure) restart() {
 	t.shard.endTenure()
+	t.s.activity.touch(t.shard.number) // the caller may be the loop
 	t.s.wake()
 }
 

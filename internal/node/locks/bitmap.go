@@ -21,6 +21,15 @@ func (b Bitmap) Add(slot int) { b[slot/8] |= 1 << (slot % 8) }
 // Remove removes a slot for which there is room.
 func (b Bitmap) Remove(slot int) { b[slot/8] &^= 1 << (slot % 8) }
 
+// Set adds a slot for which there is room if isIn is true, and otherwise removes it.
+func (b Bitmap) Set(slot int, isIn bool) {
+	if isIn {
+		b.Add(slot)
+	} else {
+		b.Remove(slot)
+	}
+}
+
 // Union adds the slots of another set, as far as there is room.
 func (b Bitmap) Union(other Bitmap) {
 	for at := range min(len(b), len(other)) {

@@ -35,6 +35,10 @@ func Attach(shards private.Owner[Attacher], wake func()) Shards { return private
 type Shards interface {
 	// Lease returns the fencing token of a shard whose lease this member has at this instant, and else 0.
 	Lease(shard int) (fence uint64)
+	// IsTaken reports whether Lease returns a token for a shard whenever the member is in contact.
+	IsTaken(shard int) bool
+	// WatchLeases has the placement call changed, under its mutex, after it has taken or given up a shard.
+	WatchLeases(changed func(shard int))
 	// Release gives up the lease of a shard. The member acquires it again if it is the first owner.
 	Release(shard int)
 	// Locks returns the locks of the shards.

@@ -7,13 +7,13 @@ import "slices"
 // noteTimes lowers OldestDeletion and NextExpiry so that they cover a record.
 func (e *Index) noteTimes(r *record) {
 	if r.sum == deletedSum {
-		e.OldestDeletion = earlier(e.OldestDeletion, max(r.Time, 1))
+		e.OldestDeletion = Earlier(e.OldestDeletion, max(r.Time, 1))
 	}
-	e.NextExpiry = earlier(e.NextExpiry, r.expires)
+	e.NextExpiry = Earlier(e.NextExpiry, r.expires)
 }
 
-// earlier returns the earlier of two times. 0 stands for no time.
-func earlier(a, b uint64) uint64 {
+// Earlier returns the earlier of two times. 0 stands for no time.
+func Earlier(a, b uint64) uint64 {
 	if a == 0 || b == 0 {
 		return max(a, b)
 	}

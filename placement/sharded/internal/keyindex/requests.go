@@ -56,6 +56,14 @@ func (a *Requests) IsIncomplete() bool { return a.Times[AnyRequest] != 0 }
 // Count returns the number of all requests so far.
 func (a *Requests) Count() int64 { return a.dropped + int64(len(a.recent)) }
 
+// Oldest returns when the oldest request that has not expired was added, in microseconds, or 0 if there is none.
+func (a *Requests) Oldest() uint64 {
+	if len(a.recent) == 0 {
+		return 0
+	}
+	return a.recent[0].at
+}
+
 // Encode returns the requests that were added since Count returned the value after.
 func (a *Requests) Encode(after int64) []byte {
 	recent := a.recent[max(after-a.dropped, int64(len(a.recent))-MaxRequestsSent, 0):]
