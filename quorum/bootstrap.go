@@ -36,6 +36,8 @@ type founding struct {
 	signedHash uint64
 	// hashAt is the monotonic time at which hash last changed.
 	hashAt time.Duration
+	// doubtedAt is the last monotonic time at which a member may have belonged to another group.
+	doubtedAt time.Duration
 	// signedAt is when signedHash was set, in Unix milliseconds.
 	signedAt int64
 	// overridesStored is true if an operator has called Recover to allow a new group despite stored groups.
@@ -139,6 +141,9 @@ func (g *Group) tryFounding() {
 		f.hashAt = g.now.monotonic
 		f.signedHash = 0
 	}
+	if adverts.mayHaveAbsentGroup() {
+		f.doubtedAt = g.now.monotonic
+	}
 	// Wait until candidates have stopped arriving, or each arrival would make all signers publish again.
 	if hash == 0 || !g.hasStableCandidates(g.interval+g.spreadTime()) {
 		return
@@ -165,7 +170,7 @@ func (g *Group) tryFounding() {
 	for _, p := range adverts.candidates {
 		all = append(all, p.voter())
 	}
-	id := g.newID()
+	id, completeAt := g.newID(), max(f.hashAt, f.doubtedAt)
 	g.join(&quorumv1.Charter{
 		Group:     id,
 		Lineage:   id,
@@ -173,6 +178,9 @@ func (g *Group) tryFounding() {
 		Founders:  chooseVoters(all, nil),
 		FoundedAt: medianTime(signers),
 	})
+	if r := g.replica; r != nil { // only the founder knows for how long the candidates have been complete
+		r.predecessorEndsAt = min(r.predecessorEndsAt, completeAt+locktable.ExpiryIntervals*g.interval)
+	}
 }
 
 func (g *Group) hasAllCandidates() bool {

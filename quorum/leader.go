@@ -29,9 +29,8 @@ type leader struct {
 	// servingSince is the monotonic time since which processes could renew with this leader: its election, or the end of
 	// its last time without a majority. The silence of a session counts from no earlier than this.
 	servingSince time.Duration
-	// oldLeasesEndAt is the monotonic time before which no lock is granted. It is 0 if there is no such wait, or the wait is
-	// over.
-	oldLeasesEndAt time.Duration
+	// oldLeases delays the first grants (leader_oldleases.go).
+	oldLeases oldLeases
 	// confirmed is the start of the latest round of heartbeats that a majority has confirmed.
 	confirmed    instant
 	hasConfirmed bool
@@ -65,6 +64,9 @@ type processState struct {
 	wishes quorumv1.Wishes
 	// seenAt is the monotonic time of the last renewal.
 	seenAt time.Duration
+	// beganAt is when its first renewal arrived, and wasNew is true if its session had no lease and no lock before that.
+	beganAt time.Duration
+	wasNew  bool
 	// directAt is the time of the last renewal that no other voter had to relay. A voter needs such a direct link.
 	directAt time.Duration
 	// proposedInterval is the probe interval that this leader has last proposed for the session, or 0. The table may not
@@ -80,35 +82,15 @@ type processState struct {
 	isFreed bool
 }
 
-// Times of the leader, in probe intervals.
-const (
-	// maxAgeIntervals is the age (see leader.age) beyond which a leader gives no leases, because it may have been deposed.
-	maxAgeIntervals = 2
-	// foundingIntervals delays the first grant of a new group. With the wait before the founding, it outlasts any ordinary
-	// lease of an earlier group.
-	foundingIntervals = locktable.ExpiryIntervals - stableIntervals
-	// recoveryIntervals delays the first grant after a recovery. It is longer, because the members also need time to move
-	// to the new group, and to report their tokens.
-	recoveryIntervals = 10
-	// leaderlessIntervals is the time without any leader after which a new leader lets all leases run out before it
-	// grants locks. Raft does not need that. It is a second defence if the leader owes its election to restored disks,
-	// and costs little, because most leases are over by then.
-	leaderlessIntervals = 3
-)
+// maxAgeIntervals is the age (see leader.age) beyond which a leader gives no leases, because it may have been deposed.
+const maxAgeIntervals = 2
 
 // newLeader begins the leadership of a replica that has just won term.
 func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
 	l := &leader{g: g, r: r, term: term, servingSince: now, processes: map[uint64]*processState{}, expiring: map[uint64]bool{}}
 	l.queues = newQueues()
-	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
-	case isForming && g.log.Identity.Charter.Epoch > 0: // after a recovery
-		l.oldLeasesEndAt = g.in(recoveryIntervals * g.interval)
-	case isForming:
-		l.oldLeasesEndAt = g.in(foundingIntervals * g.interval)
-	case g.ago(r.election.heardAt) > leaderlessIntervals*r.election.interval:
-		l.oldLeasesEndAt = g.in(locktable.ExpiryIntervals * g.interval)
-	}
+	l.oldLeases = r.oldLeasesAtElection()
 	r.noteLeader(r.id, term, g.interval)
 	g.reporter.elections++
 	g.node.Logger().Info("is the Raft leader of the quorum", "term", term)
@@ -129,12 +111,7 @@ func (l *leader) tick() {
 		return
 	}
 	l.beginRound()
-	// The wait is for leases of other members, and a lone member has never had any (lone.go).
-	isWaitOver := l.g.isDue(l.oldLeasesEndAt) || l.isLone()
-	if l.oldLeasesEndAt != 0 && isWaitOver {
-		l.oldLeasesEndAt = 0
-		l.mayNeedCommand = true
-	}
+	l.reviewOldLeases()
 	needsChange := func(s *locktable.Session) bool { return l.isSilent(s) || l.needsOtherInterval(s) }
 	if l.r.table.Phase == quorumv1.PhaseForming || slices.ContainsFunc(l.r.table.Sessions(), needsChange) {
 		l.mayNeedCommand = true

@@ -69,12 +69,11 @@ func (l *leader) proposeCommand() {
 		floor = max(floor, l.processes[key].wishes.Floor)
 		l.planSession(plan, key)
 	}
-	areOldLeasesOver := l.oldLeasesEndAt == 0
-	if areOldLeasesOver && table.Phase == quorumv1.PhaseForming && l.hasMetCandidates {
+	if l.oldLeases.endAt == 0 && table.Phase == quorumv1.PhaseForming && l.hasMetCandidates {
 		plan.Command.Phase = quorumv1.PhaseGranting
 		l.planPredecessor(plan)
 	}
-	if areOldLeasesOver && table.Phase == quorumv1.PhaseGranting {
+	if table.Phase == quorumv1.PhaseGranting {
 		l.planGrants(plan)
 	}
 	plan.Command.Write = l.writes
@@ -124,8 +123,8 @@ func (l *leader) planGrants(plan *locktable.Plan) {
 	q := &l.queues
 	q.unsettle(plan.Names()...)
 	for _, name := range q.takeUnsettled() {
-		// A lock with a TTL may still be held under a lease of an earlier group (ttl_predecessor.go).
-		if l.awaitsPredecessor(name) {
+		// A lock may still be held under a lease that the table does not show (leader_oldleases.go, ttl_predecessor.go).
+		if l.mayHaveOldLease(name) || l.awaitsPredecessor(name) {
 			q.unsettle(name)
 			continue
 		}

@@ -126,7 +126,7 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 func (l *leader) noteRenewal(request *quorumv1.Renewal) *processState {
 	c := l.processes[request.Session]
 	if c == nil {
-		c = &processState{seenAt: longAgo, directAt: longAgo}
+		c = &processState{seenAt: longAgo, directAt: longAgo, beganAt: l.g.now.monotonic, wasNew: request.After == 0}
 		l.processes[request.Session] = c
 	}
 	if !l.isRecent(c, c.seenAt) { // the process got no grants while it was silent

@@ -44,6 +44,9 @@ type replica struct {
 	// lastCommand is the last applied entry that is not empty, or the end of a restored snapshot.
 	lastCommand position
 
+	// predecessorEndsAt is the monotonic time by which the ordinary leases of any earlier group are over, if this group is new
+	// (leader_oldleases.go).
+	predecessorEndsAt time.Duration
 	// election times this replica's campaigns (raft_election.go).
 	election election
 	// outage records the last long time without a leader (raft_rollback.go).
@@ -72,6 +75,7 @@ func (g *Group) startReplica() {
 	}
 	r := &replica{g: g, id: g.candidateID(), table: locktable.New(), links: newLinks()}
 	r.election = election{interval: g.interval, quietSince: g.now.monotonic, heardAt: longAgo, term: g.log.HardState().GetTerm()}
+	r.predecessorEndsAt = g.in(foundingIntervals * g.interval) // the group was founded before now
 	g.replica = r
 	r.runRaft(func() (err error) {
 		snapshot, _ := g.log.Snapshot()
