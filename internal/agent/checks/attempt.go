@@ -18,6 +18,9 @@ import (
 // maxOutputBytes is the most that a check keeps of the output of an attempt.
 const maxOutputBytes = 512
 
+// ellipsis ends an output that was longer.
+const ellipsis = "..."
+
 // warningExitCode is WARNING of a Nagios plugin.
 const warningExitCode = 1
 
@@ -107,5 +110,8 @@ func asText(output string) string {
 		return r
 	}, output[:min(len(output), 2*maxOutputBytes)])
 	output = strings.Join(strings.Fields(output), " ")
-	return strings.ToValidUTF8(output[:min(len(output), maxOutputBytes)], "")
+	if len(output) > maxOutputBytes {
+		output = output[:maxOutputBytes-len(ellipsis)] + ellipsis
+	}
+	return strings.ToValidUTF8(output, "")
 }

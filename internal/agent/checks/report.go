@@ -73,7 +73,6 @@ func (m *Monitor) findingsOf(checks []*watched) (findings []hearsay.Finding) {
 }
 
 func (w *watched) finding(services []string) hearsay.Finding {
-	const wholeOutput = `; "hearsay checks" on its host has the whole output`
 	switch w.result {
 	case hearsay.HealthUnhealthy:
 		remedy := "start or repair the service"
@@ -84,13 +83,13 @@ func (w *watched) finding(services []string) hearsay.Finding {
 			remedy += "; " + narrowing(w.Check.Check)
 		}
 		return hearsay.Finding{
-			Kind: findingFailing, Problem: fmt.Sprintf("the check %s fails, so %s unhealthy: %.160s", w.Name, w.subjectsAre(), w.output),
-			Remedy: remedy + wholeOutput,
+			Kind: findingFailing, Problem: fmt.Sprintf("the check %s fails, so %s unhealthy: %s", w.Name, w.subjectsAre(), w.output),
+			Remedy: remedy,
 		}
 	case hearsay.HealthDegraded:
 		return hearsay.Finding{
-			Kind: findingWarning, Problem: fmt.Sprintf("the check %s warns, so %s degraded: %.160s", w.Name, w.subjectsAre(), w.output),
-			Remedy: "remove the cause before the check fails" + wholeOutput,
+			Kind: findingWarning, Problem: fmt.Sprintf("the check %s warns, so %s degraded: %s", w.Name, w.subjectsAre(), w.output),
+			Remedy: "remove the cause before the check fails",
 		}
 	}
 	return w.pendingFinding()

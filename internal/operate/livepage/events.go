@@ -8,6 +8,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 )
 
 // This file sends the feed to one page, as server-sent events: "overview" and "roster" when they change, then "frame" or "failure".
@@ -19,10 +21,28 @@ const (
 	writeTimeout = 10 * time.Second
 )
 
+// failure is the event that takes the place of a frame while the node does not answer.
+type failure struct {
+	Reason string `json:"reason"`
+	// Frame is the last known one, so that a page which is loaded now has it too. It is nil if the node has never answered.
+	Frame *frame.Frame `json:"frame,omitempty"`
+	// Age is that of the frame, in milliseconds.
+	Age int64 `json:"age,omitempty"`
+}
+
+// failureAfter is frameAfter for a snapshot with a failure.
+func (s snapshot) failureAfter(sent snapshot) failure {
+	if s.frameVersion == 0 {
+		return failure{Reason: s.failure}
+	}
+	last := s.frameAfter(sent)
+	return failure{Reason: s.failure, Frame: &last, Age: time.Now().UnixMilli() - last.At}
+}
+
 // viewer is one open page.
 type viewer struct {
 	w http.ResponseWriter
-	// sent is the snapshot of the last frame.
+	// sent is the snapshot of the last frame or failure.
 	sent snapshot
 	// sentAt is the time of the last frame or failure.
 	sentAt time.Time
@@ -53,24 +73,21 @@ func (v *viewer) update(s snapshot) error {
 	add := func(name string, data any) {
 		events = fmt.Appendf(events, "event: %s\ndata: %s\n\n", name, encode(data))
 	}
-	isDue := time.Since(v.sentAt) >= figuresInterval
-	switch {
-	case s.failure != "" && isDue:
-		add("failure", s.failure)
-	case s.failure != "":
-		return nil
-	case isDue || s.differsFrom(v.sent):
-		if s.overview != v.sent.overview {
-			add("overview", s.overview)
-		}
-		if s.roster != v.sent.roster {
-			add("roster", s.roster)
-		}
-		add("frame", s.frameAfter(v.sent))
-		v.sent = s
-	default:
+	if time.Since(v.sentAt) < figuresInterval && !s.differsFrom(v.sent) {
 		return nil
 	}
+	if s.overview != v.sent.overview {
+		add("overview", s.overview)
+	}
+	if s.roster != v.sent.roster {
+		add("roster", s.roster)
+	}
+	if s.failure == "" {
+		add("frame", s.frameAfter(v.sent))
+	} else {
+		add("failure", s.failureAfter(v.sent))
+	}
+	v.sent = s
 	v.sentAt = time.Now()
 	control := http.NewResponseController(v.w)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it

@@ -18,7 +18,7 @@ const (
 	frameInterval = 200 * time.Millisecond
 	// rosterInterval is the time between two looks at what the members publish.
 	rosterInterval = time.Second
-	// answerTimeout is how long the source may take. main.js has the same limit for the server of the page.
+	// answerTimeout is how long the source may take. main.js waits a little longer for the server of the page.
 	answerTimeout = 5 * time.Second
 	// maxChanges is the number of changes that are kept. page.js has the same limit.
 	maxChanges = 200
@@ -47,6 +47,9 @@ type snapshot struct {
 
 // differsFrom reports whether a snapshot has more than new figures.
 func (s snapshot) differsFrom(sent snapshot) bool {
+	if s.failure != sent.failure {
+		return true
+	}
 	return s.frameVersion != sent.frameVersion || s.changeCount != sent.changeCount || s.overview != sent.overview || s.roster != sent.roster
 }
 
@@ -111,15 +114,29 @@ func (f *feed) refresh(ctx context.Context) {
 	sample, err := f.source(ctx)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		f.latest.failure = fmt.Sprintf("no answer from the agent for %d s", answerTimeout/time.Second)
+		f.recordFailure(fmt.Sprintf("no answer from the agent for %d s", answerTimeout/time.Second))
 	case err != nil:
-		f.latest.failure = err.Error()
+		f.recordFailure(err.Error())
 	default:
-		f.latest.failure = ""
+		f.recordConnection()
 		f.recordFrame(sample)
 		f.recordOverview(sample)
 		f.recordRoster(ctx, sample)
 	}
+}
+
+func (f *feed) recordFailure(reason string) {
+	if f.latest.failure == "" {
+		f.latest.addChanges(frame.Change{At: time.Now().UnixMilli(), Kind: "problem", Text: "no connection: " + reason})
+	}
+	f.latest.failure = reason
+}
+
+func (f *feed) recordConnection() {
+	if f.latest.failure != "" {
+		f.latest.addChanges(frame.Change{At: time.Now().UnixMilli(), Kind: "solved", Text: "connected again"})
+	}
+	f.latest.failure = ""
 }
 
 func (f *feed) noteUnwatchedTime() {

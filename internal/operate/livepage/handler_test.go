@@ -173,7 +173,7 @@ func TestFrozenAgentIsAFailureUntilItAnswers(t *testing.T) {
 				return frame.Sample{}, nil
 			}
 		}, 10*time.Second)
-		if !strings.HasPrefix(got, "event: failure\ndata: \"no answer from the agent for 5 s\"\n\nevent: frame\n") {
+		if !strings.HasPrefix(got, "event: failure\ndata: {\"reason\":\"no answer from the agent for 5 s\"}\n\nevent: frame\n") {
 			t.Errorf("the viewer receives %s", got)
 		}
 	})

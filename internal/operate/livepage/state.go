@@ -103,6 +103,15 @@ type shownKey struct {
 type keyPage struct {
 	Keys    []shownKey `json:"keys,omitempty"`
 	HasMore bool       `json:"has_more"`
+	// Counts keeps the list of fields current.
+	Counts []keyCount `json:"counts,omitempty"`
+}
+
+// keyCount is the number of keys in a field.
+type keyCount struct {
+	TypeID uint32 `json:"type"`
+	Number uint32 `json:"number"`
+	Keys   int    `json:"keys"`
 }
 
 func (p StatePage) keys(ctx context.Context, r *http.Request) (any, error) {
@@ -122,7 +131,11 @@ func (p StatePage) keys(ctx context.Context, r *http.Request) (any, error) {
 		}
 		page.Keys, bytes = append(page.Keys, shownKey{e.Key, string(e.Value), e.Error}), bytes+len(e.Value)
 	}
-	return page, nil
+	catalog, err := p.Reader.Catalog(ctx, true) // it calls no member
+	for _, f := range catalog.Fields {
+		page.Counts = append(page.Counts, keyCount{f.TypeID, f.Number, f.Keys})
+	}
+	return page, err
 }
 
 // pageChange is what a button of the page asks for. Text is the value or amount as it was typed.

@@ -11,11 +11,11 @@ export class Details {
     this.element = html("dl", { id: "details" });
   }
 
-  // follow keeps the details of a member current, until it is called again.
+  // follow keeps the details of a member current, until it is called again. It takes undefined for no member.
   async follow(id) {
     const turn = this.turn = Symbol();
     this.show({});
-    while (turn === this.turn) {
+    while (id !== undefined && turn === this.turn) {
       const details = await this.read(id).catch(() => null); // the header shows a lost connection
       if (details && turn === this.turn) this.show(details);
       await new Promise(resolve => setTimeout(resolve, interval));

@@ -1,5 +1,5 @@
-// Lists shows the tabs, the search field, and the chosen list as a table. The address of the page names the tab, so that a reload keeps
-// it. Members choose most of these texts, so they only become text nodes.
+// Lists shows the tabs, the search field, and the chosen list as a table. The address of the page has the tab and the search, so that
+// a reload keeps them. Members choose most of these texts, so they only become text nodes.
 
 import { html, memberButton, spaced } from "./marks.js";
 import { lists } from "./rows.js";
@@ -18,8 +18,10 @@ export class Lists {
       [name, html("a", { href: `#${name}`, hidden: Boolean(lists[name]?.needsOverview) }, html("span", {}, name), html("small"), html("b"))]));
     find("tabs").replaceChildren(...this.tabs.values());
     find("views").hidden = false;
+    find("search").value = new URLSearchParams(location.search).get("search") ?? "";
     find("search").oninput = () => {
       if (this.view === "cluster") location.hash = "members";
+      this.saveSearch();
       this.draw();
     };
     addEventListener("hashchange", () => this.open());
@@ -31,13 +33,19 @@ export class Lists {
     const name = location.hash.slice(1);
     this.view = this.tabs.has(name) ? name : "cluster";
     document.body.dataset.view = this.view;
-    document.body.classList.remove("has-details");
+    this.saveSearch(); // an earlier address may have another
     for (const [name, tab] of this.tabs) tab.ariaCurrent = name === this.view ? "page" : null;
     find("list").hidden = this.view === "cluster";
     find("columns").replaceChildren(...Object.entries(lists[this.view]?.columns ?? {}).map(heading));
     find("rows").replaceChildren();
     this.rows.clear();
     this.draw();
+  }
+
+  saveSearch() {
+    const search = find("search").value, address = new URL(location);
+    address.search = search && new URLSearchParams({ search });
+    history.replaceState(null, "", address);
   }
 
   // show takes the state of the page, as rows.js describes it.
@@ -49,9 +57,10 @@ export class Lists {
   draw() {
     if (!this.state) return;
     const words = find("search").value.toLowerCase().split(/\s+/).filter(Boolean);
+    const zones = new Map(this.state.frame.members.map(m => [m.id, m.zone]));
     for (const [name, list] of Object.entries(lists)) {
       if (list.needsOverview && !this.state.overview) continue;
-      const rows = list.rows(this.state).filter(row => words.every(word => textOf(row).includes(word)));
+      const rows = list.rows(this.state).filter(row => words.every(word => textOf(row, zones).includes(word)));
       const tab = this.tabs.get(name);
       tab.hidden = false;
       const troubled = rows.filter(row => row.isTroubled).length;
@@ -86,7 +95,7 @@ export class Lists {
   }
 
   drawRow({ key, isTroubled, cells }) {
-    if (!this.rows.has(key)) this.rows.set(key, { element: html("tr", {}, ...cells.map(() => html("td"))), drawn: [] });
+    if (!this.rows.has(key)) this.rows.set(key, { element: html("tr", {}, ...Object.keys(lists[this.view].columns).map(cell)), drawn: [] });
     const { element, drawn } = this.rows.get(key);
     element.classList.toggle("troubled", Boolean(isTroubled));
     cells.forEach((parts, i) => {
@@ -111,4 +120,13 @@ function heading([title, percent]) {
   return element;
 }
 
-const textOf = row => row.cells.flat().flatMap(part => part.members ?? part.text).join("\n").toLowerCase();
+// cell returns an empty cell with the title of its column, which a narrow list shows in place of the headings.
+function cell(title) {
+  const element = html("td");
+  element.dataset.column = title;
+  return element;
+}
+
+// textOf returns what the search looks at. A member also stands for its zone.
+const textOf = (row, zones) =>
+  row.cells.flat().flatMap(part => part.members?.flatMap(id => [id, zones.get(id)]) ?? part.text).join("\n").toLowerCase();

@@ -1,19 +1,20 @@
 // Page shows frames: the rings, the figures, the quorum, the cluster state, the selected member, the calls and the changes.
 
 import { Details } from "./details.js";
+import { bookmarkFocus } from "./focus.js";
 import { legend } from "./legend.js";
 import { html, icon } from "./marks.js";
 import { list, otherProblems, Ring } from "./ring.js";
-import { counted } from "./words.js";
+import { counted, statusText } from "./words.js";
 
 const maxChanges = 200;
 const find = id => document.getElementById(id);
 
 export class Page {
   // name replaces the name of the cluster. titles has the name of each ring. time formats a
-  // time in milliseconds. choose is called with the ID of each member that the user selects.
+  // time in milliseconds. choose makes a click on a member an action, which also selects it.
   // act performs an action on a process, if the page can do so. details reads what a member publishes.
-  constructor({ name, titles = [""], time, choose = () => {}, act, details }) {
+  constructor({ name, titles = [""], time, choose, act, details }) {
     this.details = details && new Details(details);
     this.name = name;
     this.titles = titles;
@@ -23,10 +24,15 @@ export class Page {
     this.traffic = [];
     this.placements = [];
     this.placement = 0; // the index of the shown one
-    const select = id => { choose(id); this.select(id); };
+    const select = choose ? id => { choose(id); this.select(id); } : id => this.toggle(id);
     this.rings = titles.map(() => new Ring(select));
     find("rings").replaceChildren(...this.rings.map((ring, i) =>
       html("figure", {}, ...titles[i] ? [html("figcaption", {}, html("b", { textContent: titles[i] }), html("span"))] : [], ring.element)));
+    addEventListener("keydown", event => {
+      if (event.key !== "Escape" || this.selected === undefined) return;
+      event.preventDefault(); // it would also clear the search field
+      this.close();
+    });
     this.showLegend(false);
     this.clearChanges();
     this.showMember();
@@ -141,12 +147,29 @@ export class Page {
     ...count > calls.length ? [html("li", {}, html("p", { textContent: `and ${count - calls.length} more` }))] : []);
   }
 
+  // toggle opens the details of a member and takes the focus there, or closes them if they are open.
+  toggle(id) {
+    if (id === this.selected) return this.close();
+    const opener = document.activeElement;
+    this.returnFocus = bookmarkFocus();
+    this.select(id);
+    find("member").focus({ preventScroll: true });
+    opener.scrollIntoView({ block: "nearest" }); // the details may have taken its place
+  }
+
+  close() {
+    const hasFocus = find("member").contains(document.activeElement);
+    this.select(undefined);
+    if (hasFocus) this.returnFocus?.();
+  }
+
+  // select takes undefined for no member.
   select(id) {
     if (id !== this.selected) this.details?.follow(id);
     this.selected = id;
     for (const ring of this.rings) ring.select(id);
     this.showMember();
-    find("member").parentElement.scrollTop = find("member").offsetTop; // the quorum can push it out of sight
+    if (id !== undefined) find("member").parentElement.scrollTop = find("member").offsetTop; // the quorum can push it out of sight
   }
 
   showMember() {
@@ -157,11 +180,18 @@ export class Page {
     const text = [m?.id, m?.status, ...lines].join("\n");
     if (text === this.member) return;
     this.member = text;
-    const verb = m?.process === "stopped" ? "start" : "kill";
-    const button = this.act && m?.process && html("button", { type: "button", textContent: verb === "kill" ? "Kill the process" : "Start it again",
-      onclick: () => this.act(`${verb} ${m.id}`) });
-    find("member").replaceChildren(...m ? [html("h3", {}, m.id, html("span", { textContent: m.status }))] : [],
-      ...lines.map(text => html("p", { textContent: text })), ...m && this.details ? [this.details.element] : [], ...button ? [button] : []);
+    document.body.classList.toggle("has-details", Boolean(m));
+    if (!m) return find("member").replaceChildren();
+    const close = html("button", { type: "button", className: "close", ariaLabel: "Close the details", onclick: () => this.close() }, "×");
+    find("member").replaceChildren(html("h3", {}, m.id, html("span", { textContent: statusText(m.status) })), close,
+      ...lines.map(text => html("p", { textContent: text })), ...this.details ? [this.details.element] : [],
+      ...this.act && m.process ? [this.processButton(m)] : []);
+  }
+
+  // processButton ignores the second half of a double click, which would meet the opposite action.
+  processButton({ id, process }) {
+    const [verb, text] = process === "stopped" ? ["start", "Start it again"] : ["kill", "Kill the process"];
+    return html("button", { type: "button", className: "process", onclick: event => event.detail < 2 && this.act(`${verb} ${id}`) }, text);
   }
 
   // shardsOf returns the number of shards of a member as text, or "".

@@ -32,12 +32,6 @@ export class Problems {
     find("findings").replaceChildren(...cards.map(card => this.card(card, count <= maxOpen)));
   }
 
-  // disconnect withdraws the verdict until the next show.
-  disconnect() {
-    this.showVerdict("failed", "No connection");
-    find("checked").textContent = "This page shows the last known state.";
-  }
-
   showVerdict(verdict, headline) {
     find("problems").dataset.verdict = verdict;
     if (find("verdict").textContent !== headline) find("verdict").textContent = headline; // else a screen reader repeats it

@@ -1,15 +1,19 @@
 // Ring draws the members of a cluster on a circle, one arc for each zone.
 
+import { keepingFocus } from "./focus.js";
 import { badge, bars, shape, svg } from "./marks.js";
 import { shortNames } from "./names.js";
 import { Shards } from "./shards.js";
+import { statusText } from "./words.js";
 
 const radius = 310; // of the circle, in a picture of 1000 by 1000
 const awayDistance = 64; // from the circle to the members behind a simulated split
 const labelLimit = 64; // more members have labels only on demand
 const levelLimit = 16; // the long labels of more members would overlap, unless they point outwards
 const shortLabel = 4; // characters that fit between a member and the arc of its zone
-const characterWidth = 11;
+const labelSize = 17, characterWidth = 11;
+const leastLabelPixels = 11; // the texts of a small picture grow to stay this large
+const greatestGrowth = 2.2; // of the texts, beyond which their room would leave too little for the circle
 const zoneWidth = 34; // of the name of a zone inside the circle
 const detailLength = 32; // characters that fit in the centre
 const haloRadius = 15; // at least, so that it stands out among small marks
@@ -37,17 +41,24 @@ export class Ring {
     this.members = svg("g", { role: "group", "aria-label": "Members" });
     this.count = svg("text", { class: "count", y: 10 });
     this.summary = svg("text", { class: "summary", y: 52 });
-    this.detail = svg("text", { class: "summary", y: 82 });
+    this.detail = svg("text", { class: "summary", y: 52, dy: "1.35em" });
     this.element = svg("svg", { class: "ring", role: "group" },
       svg("defs", {}, ...["arrow", "call-arrow"].map(id => svg("marker", { id, viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 9, markerHeight: 9, markerUnits: "userSpaceOnUse", orient: "auto" },
         svg("path", { class: id, d: "M0 0L8 4L0 8z" })))),
       this.zones, this.wall, this.shards.element, this.calls, this.accusations, this.count, this.summary, this.detail, this.members);
     this.members.addEventListener("keydown", e => this.move(e));
+    this.width = 0; // in pixels, of the picture when it was last shown
+    new ResizeObserver(([{ contentRect }]) => {
+      if (!contentRect.width || contentRect.width === this.width) return;
+      this.width = contentRect.width;
+      requestAnimationFrame(() => this.frame && keepingFocus(() => this.draw(this.frame, this.lastShards)));
+    }).observe(this.element);
   }
 
   // draw shows a frame, and the shards of a placement if there are any.
   draw(frame, shards) {
-    const ids = frame.members.map(m => `${m.zone ?? ""}/${m.id}/${m.away ?? ""}`).join();
+    this.frame = frame;
+    const ids = this.width + frame.members.map(m => `${m.zone ?? ""}/${m.id}/${m.away ?? ""}`).join();
     if (ids !== this.ids) {
       this.ids = ids;
       this.place(frame.members);
@@ -76,8 +87,7 @@ export class Ring {
     this.size = size;
     const perSlot = (2 * Math.PI - gap * names.length) / members.length;
     this.wall.style.display = members.some(m => m.away) ? "" : "none";
-    const isQuiet = members.length > labelLimit;
-    this.arrangeLabels(members.map(m => m.id), isQuiet);
+    const isQuiet = this.arrangeLabels(members.map(m => m.id));
     this.hasZonesInside = this.labels !== "short" && names.some(Boolean);
     this.zones.replaceChildren(...this.hasZonesInside ? [] : [svg("circle", { class: "track", r: radius })]);
     const placed = new Map();
@@ -98,15 +108,29 @@ export class Ring {
     this.makeReachable();
   }
 
-  // arrangeLabels chooses the names and their direction, and makes room for them.
-  arrangeLabels(ids, isQuiet) {
+  // arrangeLabels chooses the names, their size and their direction, and makes room for them. It returns true if they appear only on
+  // demand.
+  arrangeLabels(ids) {
     this.names = shortNames(ids);
     const longest = ids.reduce((most, id) => Math.max(most, this.nameOf(id).length), 0);
-    if (isQuiet || longest <= shortLabel) this.labels = "short";
-    else this.labels = ids.length <= levelLimit ? "level" : "radial";
-    const reach = radius + 45 + longest * characterWidth;
-    const x = Math.max(450, reach), y = { short: 438, level: 390, radial: reach }[this.labels];
+    const isCramped = this.growthFor(longest) > greatestGrowth, isQuiet = isCramped || ids.length * this.growthFor(0) > labelLimit;
+    this.growth = this.growthFor(isCramped ? 0 : longest);
+    if (isCramped) this.labels = "inward";
+    else if (isQuiet || longest * this.growth <= shortLabel) this.labels = "short";
+    else this.labels = ids.length * this.growth <= levelLimit ? "level" : "radial";
+    const reach = radius + 45 + (isCramped ? 0 : longest * characterWidth * this.growth);
+    const x = Math.max(450, reach), y = { short: 420 + 18 * this.growth, level: 390, inward: 390, radial: reach }[this.labels];
     this.element.setAttribute("viewBox", `${-x} ${-y} ${2 * x} ${2 * y}`);
+    this.element.style.setProperty("--growth", this.growth);
+    return isQuiet;
+  }
+
+  // growthFor returns the factor for the size of texts at which labels of some characters can be read beside the circle.
+  growthFor(characters) {
+    if (!this.width) return 1;
+    const leastScale = leastLabelPixels / labelSize, half = this.width / 2;
+    const forCircle = half - characters * characterWidth * leastScale;
+    return forCircle > 0 ? Math.max(1, leastScale / Math.min(half / 450, forCircle / (radius + 45))) : Infinity;
   }
 
   nameOf(id) {
@@ -146,14 +170,15 @@ export class Ring {
     parts.hit.setAttribute("r", s * 1.45);
     parts.halo.setAttribute("r", Math.max(s * 1.55, haloRadius));
     parts.focus.setAttribute("r", s * 1.75);
-    const [lx, ly] = at(angle, s * 1.75 + 13), side = Math.sin(angle);
+    const [lx, ly] = at(angle, (s * 1.75 + 13) * (this.labels === "inward" ? -1 : 1)), side = Math.sin(angle);
     const isCentred = this.labels === "short" && Math.abs(side) < 0.25;
+    const pointsRight = side > 0 !== (this.labels === "inward");
     const turn = this.labels === "radial" ? angle * 180 / Math.PI + (side > 0 ? -90 : 90) : 0;
     parts.label.textContent = this.nameOf(node.element.dataset.id);
     parts.label.setAttribute("transform", `rotate(${turn} ${lx} ${ly})`);
     parts.label.setAttribute("x", lx);
     parts.label.setAttribute("y", ly);
-    parts.label.setAttribute("text-anchor", isCentred ? "middle" : side > 0 ? "start" : "end");
+    parts.label.setAttribute("text-anchor", isCentred ? "middle" : pointsRight ? "start" : "end");
     return Object.assign(node, { x, y, isQuiet, drawn: "" });
   }
 
@@ -186,7 +211,7 @@ export class Ring {
     const named = [];
     for (const m of members) {
       const node = this.nodes.get(m.id);
-      const isNamed = Boolean(m.problems) && named.every(other => Math.hypot(other.x - node.x, other.y - node.y) > labelDistance);
+      const isNamed = Boolean(m.problems) && named.every(other => Math.hypot(other.x - node.x, other.y - node.y) > labelDistance * this.growth);
       node.element.classList.toggle("named", isNamed);
       if (isNamed) named.push(node);
     }
@@ -220,7 +245,9 @@ export class Ring {
     const having = status => members.filter(m => m.status === status).map(m => m.id);
     const suspects = having("suspect"), dead = having("dead"), live = members.length - dead.length - having("removed").length;
     let count = live, summary = live === 1 ? "member" : "members", detail = self ? "" : "all views agree";
-    if (groups.length > 1) {
+    if (members.length && members.every(m => m.process === "stopped")) {
+      [count, summary, detail] = [0, "members", "no node is running"];
+    } else if (groups.length > 1) {
       [count, summary] = [groups.length, "groups see different members"];
       detail = groups.slice(0, 4).map((g, i) => `${letters[i]}: ${plural(g.length, "node")}`).join("  ·  ");
     } else if (suspects.length) {
@@ -239,7 +266,7 @@ export class Ring {
   // mention names the members in a state, or counts them if their names do not fit in the centre.
   mention(state, ids) {
     const text = `${state}: ${list(ids.map(id => this.nameOf(id)))}`;
-    return text.length <= detailLength ? text : `${ids.length} ${state}`;
+    return text.length * this.growth <= detailLength ? text : `${ids.length} ${state}`;
   }
 
   drawShards(shards) {
@@ -284,7 +311,7 @@ export const otherProblems = m => (m.problems ?? []).filter(kind => kind !== m.s
 
 // describe returns the state of a member as text.
 export function describe(m) {
-  const parts = [m.status];
+  const parts = [statusText(m.status)];
   if (m.returning) parts.push("returning");
   if (m.unreachable) parts.push("unreachable");
   if (m.accusers?.length) parts.push(`no answer to ${m.accusers.join(", ")}`);

@@ -1,7 +1,7 @@
 // This file says what each list shows. A list turns the state of the page into rows. A row has a unique key, a flag for trouble, and
 // cells. A cell is an array of parts, each a text with a style, or some members.
 
-import { ago, counted, duration, kindText, until } from "./words.js";
+import { ago, counted, duration, kindText, statusText, until } from "./words.js";
 
 const styled = style => text => ({ style, text });
 const [name, plain, soft, chip, good, warning, bad] = ["name", "plain", "soft", "chip", "good", "warning", "bad"].map(styled);
@@ -25,7 +25,7 @@ function memberRows({ frame, roster, problems }) {
   return frame.members.map(m => {
     const { version, roles = [], labels = {}, services = {} } = roster.get(m.id) ?? {};
     const kinds = problems.get(m.id) ?? [];
-    const status = ({ up: good, suspect: warning, dead: bad }[m.status] ?? soft)(m.status === "removed" ? "left" : m.status);
+    const status = ({ up: good, suspect: warning, dead: bad }[m.status] ?? soft)(statusText(m.status));
     const health = isAiling(m.health) ? [healthStyle(m.health)(m.health)] : [];
     const isTroubled = kinds.length > 0 || health.length > 0 || m.status === "suspect" || m.status === "dead";
     return { key: m.id, isTroubled, cells: [

@@ -16,5 +16,8 @@ export function duration(seconds) {
 export const ago = (time, now) => `${duration((now - Date.parse(time)) / 1000)} ago`;
 export const until = (time, now) => Date.parse(time) > now ? `in ${duration((Date.parse(time) - now) / 1000)}` : "due now";
 
+// statusText returns the status of a member as the page calls it.
+export const statusText = status => status === "removed" ? "left" : status;
+
 // kindText returns the kind of a finding as words.
 export const kindText = kind => kind.replaceAll(/[-_]/g, " ");

@@ -48,8 +48,12 @@ func memberChanges(at int64, before, after []Member) []Change {
 		case m.Generation != old.Generation && m.Status == hearsay.StatusUp:
 			add(m, m.Status.String(), "restarted")
 		}
-		for _, text := range healthTexts(old, m) {
+		ailments, recoveries := healthTexts(old, m)
+		for _, text := range ailments {
 			add(m, "health", text)
+		}
+		for _, text := range recoveries {
+			add(m, "solved", text)
 		}
 	}
 	for i := range changes {
@@ -62,24 +66,30 @@ func memberChanges(at int64, before, after []Member) []Change {
 }
 
 // healthTexts describes how the health of a live member and of its services has changed.
-func healthTexts(old, m Member) (texts []string) {
+func healthTexts(old, m Member) (ailments, recoveries []string) {
 	if !old.Status.Live() || !m.Status.Live() {
-		return nil
+		return nil, nil
 	}
-	if m.Health != old.Health {
-		texts = append(texts, "health "+m.Health.String())
+	if m.Health != old.Health && isAiling(m.Health) {
+		ailments = append(ailments, "health "+m.Health.String())
+	} else if m.Health != old.Health {
+		recoveries = append(recoveries, "health "+m.Health.String())
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.FailingServices)) {
 		if health := m.FailingServices[name]; health != old.FailingServices[name] {
-			texts = append(texts, "service "+name+" "+health.String())
+			ailments = append(ailments, "service "+name+" "+health.String())
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(old.FailingServices)) {
 		if _, isFailing := m.FailingServices[name]; !isFailing {
-			texts = append(texts, "service "+name+" no longer fails")
+			recoveries = append(recoveries, "service "+name+" no longer fails")
 		}
 	}
-	return texts
+	return ailments, recoveries
+}
+
+func isAiling(h hearsay.Health) bool {
+	return h == hearsay.HealthDegraded || h == hearsay.HealthUnhealthy
 }
 
 // accuserText names the accusers of a suspect, or counts them if there are many.

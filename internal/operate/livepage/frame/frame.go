@@ -271,9 +271,7 @@ func memberOf(id string, views []*hearsay.View) Member {
 
 func failingServices(m hearsay.Member) map[string]hearsay.Health {
 	failing := maps.Clone(m.ServiceHealth)
-	maps.DeleteFunc(failing, func(_ string, health hearsay.Health) bool {
-		return health != hearsay.HealthDegraded && health != hearsay.HealthUnhealthy
-	})
+	maps.DeleteFunc(failing, func(_ string, health hearsay.Health) bool { return !isAiling(health) })
 	if len(failing) == 0 || !m.Status.Live() {
 		return nil
 	}

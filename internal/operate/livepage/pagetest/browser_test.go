@@ -82,11 +82,28 @@ func open(t *testing.T, url string, width, height int, isDark bool) *browser {
 		scheme = "dark"
 	}
 	b.call("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]string{"name": "prefers-color-scheme", "value": scheme}}}, nil)
-	b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
+	b.resize(width, height)
 	b.call("Runtime.enable", nil, nil)
 	b.call("Log.enable", nil, nil)
 	b.call("Page.navigate", map[string]any{"url": url}, nil)
 	return b
+}
+
+// resize changes the size of the window, and waits until the page has adapted to it.
+func (b *browser) resize(width, height int) {
+	b.t.Helper()
+	b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
+	for range 3 { // the new layout, the observers of sizes, and what they draw
+		b.evaluate(`new Promise(requestAnimationFrame)`)
+	}
+}
+
+// reload loads the page again, and waits until the new one has begun.
+func (b *browser) reload() {
+	b.t.Helper()
+	b.evaluate(`globalThis.isOld = true`)
+	b.call("Page.reload", nil, nil)
+	testenv.Eventually(b.t, "the new page", func() bool { return b.evaluate(`!globalThis.isOld && document.readyState === "complete"`) == true })
 }
 
 func check(t *testing.T, err error) {
@@ -177,11 +194,33 @@ func (b *browser) screenshot(name string) {
 	check(b.t, os.WriteFile(file, data, 0o644))
 }
 
+// tabTo presses Tab until an element has the focus.
+func (b *browser) tabTo(selector string) {
+	b.t.Helper()
+	for range 100 {
+		b.press("Tab")
+		if b.evaluate(fmt.Sprintf(`document.activeElement.matches(%q)`, selector)) == true {
+			return
+		}
+	}
+	b.t.Fatalf("the Tab key does not reach %s", selector)
+}
+
+// require fails the test unless a JavaScript expression is true now.
+func (b *browser) require(what, condition string) {
+	b.t.Helper()
+	if got := b.evaluate(condition); got != true {
+		b.screenshot("failure")
+		b.t.Errorf("want that %s, but got %v", what, got)
+	}
+}
+
 // press presses a key.
 func (b *browser) press(key string) {
 	b.t.Helper()
+	code, text := map[string]int{"Tab": 9, "Enter": 13, "Escape": 27}[key], map[string]string{"Enter": "\r"}[key]
 	for _, kind := range []string{"keyDown", "keyUp"} {
-		b.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "windowsVirtualKeyCode": map[string]int{"Tab": 9}[key]}, nil)
+		b.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "windowsVirtualKeyCode": code, "text": text}, nil)
 	}
 }
 
@@ -194,14 +233,22 @@ func (b *browser) settle() {
 // click clicks on the middle of an element.
 func (b *browser) click(selector string) {
 	b.t.Helper()
+	b.clickAs(1, selector)
+}
+
+// clickAs is click for a click with a number in a quick series. The second completes a double click.
+func (b *browser) clickAs(number int, selector string) {
+	b.t.Helper()
 	var point struct {
 		Result struct{ Value struct{ X, Y float64 } }
 	}
 	b.call("Runtime.evaluate", map[string]any{"returnByValue": true, "expression": `(() => {
-		const r = document.querySelector("` + selector + `").getBoundingClientRect();
+		const element = document.querySelector("` + selector + `");
+		element.scrollIntoView({ block: "nearest" });
+		const r = element.getBoundingClientRect();
 		return { x: r.x + r.width / 2, y: r.y + r.height / 2 };
 	})()`}, &point)
 	for _, kind := range []string{"mousePressed", "mouseReleased"} {
-		b.call("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": point.Result.Value.X, "y": point.Result.Value.Y, "button": "left", "clickCount": 1}, nil)
+		b.call("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": point.Result.Value.X, "y": point.Result.Value.Y, "button": "left", "clickCount": number}, nil)
 	}
 }

@@ -58,12 +58,9 @@ func TestPageShowsCrash(t *testing.T) {
 
 	page := open(t, server.URL, 1280, 800, false)
 	page.await(`document.querySelectorAll(".node.up").length === 12 && document.querySelector(".badge.degraded")`)
-	for range 4 { // past three tabs and the search field
-		page.press("Tab")
-	}
-	for _, key := range []string{"Tab", "ArrowRight", "Enter"} {
-		page.press(key)
-	}
+	page.tabTo(".node")
+	page.press("ArrowRight")
+	page.press("Enter")
 	page.await(`document.querySelector("#member h3").textContent === "n4up"`)
 
 	check(t, nodes[7].Close())
@@ -249,6 +246,8 @@ func TestPageShowsLongNamesAFailedServiceAndALock(t *testing.T) {
 			}
 			check(t, nodes[4].SetServiceHealth("http", hearsay.HealthHealthy))
 			page.await(`!document.querySelector(".badge.unhealthy") && /http no longer fails/.test(document.querySelector("#changes").textContent)`)
+			page.require("a recovery has no warning sign",
+				`[...document.querySelectorAll("#changes li:has(.solved)")].some(line => /no longer fails/.test(line.textContent))`)
 		})
 	}
 }

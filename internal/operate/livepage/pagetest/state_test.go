@@ -71,6 +71,7 @@ func TestPageEditsTypedState(t *testing.T) {
 		check(t, flags.Set(fmt.Sprintf("a%02d", i), true))
 	}
 	awaitText("#keys tr:last-child th", "a49")
+	page.awaitText("#fields li", `flags ?64$`)
 	page.click("#next")
 	awaitText("#keys th", "a50")
 
@@ -81,4 +82,21 @@ func TestPageEditsTypedState(t *testing.T) {
 	page.click("#fields li:nth-child(3) button")
 	page.click("#clear")
 	page.await(`document.querySelectorAll("#fields li").length === 2`)
+}
+
+func TestTypedStateOnAPhone(t *testing.T) {
+	testenv.Long(t)
+	url, flags := serveTypedState(t)
+	check(t, flags.Set("checkout", true))
+	page := open(t, url, phone.width, phone.height, false)
+	page.awaitText("#keys th", "checkout")
+	page.require("a value can be typed", `document.querySelector("#text").offsetWidth >= 180`)
+	page.require("the page fits", fitsWindow)
+
+	page.evaluate(`document.querySelector("#key").value = '"open', document.querySelector("#text").value = "true"`)
+	page.tabTo("#submit")
+	page.press("Enter")
+	page.awaitText("#note", "^invalid key: it begins with a quote, so end it with one")
+	page.require("the button keeps the focus", `document.activeElement.id === "submit"`)
+	page.screenshot("state-390")
 }

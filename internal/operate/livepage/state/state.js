@@ -1,5 +1,6 @@
 // This file shows the fields of the typed cluster state, and a page of the keys of one of them.
 
+import { bookmarkFocus, keepingFocus } from "../focus.js";
 import { html } from "../marks.js";
 import { list } from "../ring.js";
 
@@ -11,6 +12,7 @@ let access = {};
 let field; // the selected one
 let pageEnds = []; // the last key of each earlier page
 let shownPage;
+let counts = []; // each listed field, with the element that shows its number of keys
 let timer, latestRequest;
 
 async function request(path, options) {
@@ -27,7 +29,14 @@ function visible(text) {
 
 // keyText quotes a key unless it is one plain word. parseKey is its inverse.
 const keyText = key => /^[^\p{C}\p{Z}"]+$/u.test(key) ? key : visible(JSON.stringify(key));
-const parseKey = text => text.startsWith('"') ? JSON.parse(text) : text;
+
+function parseKey(text) {
+  try {
+    return text.startsWith('"') ? JSON.parse(text) : text;
+  } catch {
+    throw new Error(String.raw`invalid key: it begins with a quote, so end it with one, and write \" and \\ inside it`);
+  }
+}
 
 const button = (textContent, onclick) => html("button", { type: "button", textContent, onclick });
 const show = (id, text) => { find(id).textContent = visible(text); };
@@ -65,9 +74,10 @@ function select(fields, chosen) {
   field = chosen;
   shownPage = undefined;
   const hadFocus = find("fields").contains(document.activeElement);
-  find("fields").replaceChildren(...fields.map(f => html("li", {},
+  counts = fields.map(f => ({ f, element: html("span", {}, f.keys.toLocaleString("en")) }));
+  find("fields").replaceChildren(...counts.map(({ f, element }) => html("li", {},
     html("button", { type: "button", ariaPressed: f === field, onclick: () => select(fields, f) }, visible(f.name),
-      html("small", {}, f.status === "used" ? "" : `${f.status}, `, f.keys.toLocaleString("en"))))));
+      html("small", {}, f.status === "used" ? "" : `${f.status}, `, element)))));
   if (hadFocus) find("fields").querySelector("[aria-pressed=true]")?.focus();
   showField();
   loadKeys();
@@ -105,7 +115,9 @@ async function loadKeys() {
   if (pageEnds.length) query.set("after", pageEnds.at(-1));
   const silence = setTimeout(() => connection("no answer for 5 s", "failed"), 5000);
   try {
-    showKeys(await request(`keys?${query}`, { signal }));
+    const page = await request(`keys?${query}`, { signal });
+    keepingFocus(() => showKeys(page));
+    showCounts(page.counts ?? []);
     connection("live", "live");
     timer = setTimeout(loadKeys, refreshInterval);
   } catch (error) {
@@ -127,6 +139,13 @@ function showKeys({ keys = [], has_more: hasMore }) {
   if (page === shownPage) return;
   shownPage = page;
   find("keys").replaceChildren(...keys.length ? keys.map(rowOf) : [html("tr", {}, html("td", {}, field.key_type ? "No keys." : "Not set."))]);
+}
+
+function showCounts(present) {
+  for (const { f, element } of counts) {
+    f.keys = present.find(({ type, number }) => type === f.type && number === f.number)?.keys ?? 0;
+    element.textContent = f.keys.toLocaleString("en");
+  }
 }
 
 function turnTo(ends) {
@@ -152,6 +171,7 @@ function edit(name, json) {
 }
 
 async function change(action, name, text) {
+  const restoreFocus = bookmarkFocus();
   find("submit").disabled = true; // a second click would add twice
   try {
     const key = field.key_type ? parseKey(name) : undefined;
@@ -163,6 +183,7 @@ async function change(action, name, text) {
     show("note", error.message);
   }
   find("submit").disabled = false;
+  if (document.activeElement === document.body) restoreFocus();
 }
 
 find("editor").onsubmit = event => {
