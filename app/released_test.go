@@ -67,7 +67,7 @@ func addRoutes(t *testing.T, names compat.Names) {
 		names["status at the port "+target], _, _ = strings.Cut(ask(t, "GET", "127.0.0.1:"+target), " ")
 	}
 	for line := range strings.Lines(ask(t, "GET", "127.0.0.1:9746/metrics")) {
-		if strings.Contains(line, jobPrefix) {
+		if strings.Contains(line, "job/") {
 			names["sample "+strings.Fields(line)[0]] = "exists"
 		}
 	}

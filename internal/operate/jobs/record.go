@@ -1,4 +1,4 @@
-package app
+package jobs
 
 import (
 	"context"
@@ -79,11 +79,11 @@ func (j *job) record(tenure locks.Tenure, r jobRecord) {
 	j.last = r
 	err := tenure.Write(tenure, r.encode())
 	if err != nil && tenure.Remaining() > 0 { // a drain has ended the tenure, but waits for this function
-		ctx, cancel := j.app.WithTimeout(context.Background(), lastWriteTimeout)
+		ctx, cancel := j.node.WithTimeout(context.Background(), lastWriteTimeout)
 		defer cancel()
 		err = tenure.Write(ctx, r.encode())
 	}
 	if err != nil && isNewRun { // anything else, the next holder records by itself
-		j.app.Logger().Warn("the run of a job was not recorded, so it may be repeated", "job", j.name, "error", err)
+		j.node.Logger().Warn("the run of a job was not recorded, so it may be repeated", "job", j.name, "error", err)
 	}
 }

@@ -1,4 +1,4 @@
-package app
+package jobs
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func (j *job) report(next time.Time, findings ...hearsay.Finding) {
 	if !next.IsZero() {
 		gauges["next_run_timestamp_seconds"] = float64(next.Unix())
 	}
-	j.app.Report(jobPrefix+j.name, hearsay.Report{Findings: findings, Gauges: gauges})
+	j.node.Report(Prefix+j.name, hearsay.Report{Findings: findings, Gauges: gauges})
 }
 
 func (j *job) logSuccess(period time.Duration) {
@@ -35,11 +35,11 @@ func (j *job) logSuccess(period time.Duration) {
 	if period > 0 && period < time.Minute {
 		level = slog.LevelDebug
 	}
-	j.app.Logger().Log(context.Background(), level, "job done", "job", j.name, "took", j.app.Now().Sub(j.last.at))
+	j.node.Logger().Log(context.Background(), level, "job done", "job", j.name, "took", j.node.Now().Sub(j.last.at))
 }
 
 func (j *job) reportFailure(retryAt time.Time) {
-	j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", j.failure, "finding", findingJobFailed)
+	j.node.Logger().Warn("job failed, and will be retried", "job", j.name, "error", j.failure, "finding", findingJobFailed)
 	j.report(retryAt, j.failureFindings()...)
 }
 
@@ -56,7 +56,7 @@ func (j *job) failureFindings() []hearsay.Finding {
 }
 
 func (j *job) reportBrokenSchedule(cause error) {
-	j.app.Logger().Warn("job cannot run, because its schedule has failed", "job", j.name, "error", cause,
+	j.node.Logger().Warn("job cannot run, because its schedule has failed", "job", j.name, "error", cause,
 		"finding", findingJobFailed)
 	j.report(time.Time{}, hearsay.Finding{
 		Kind:    findingJobFailed,
@@ -72,9 +72,9 @@ func (j *job) reportRun(next time.Time, period time.Duration) (end func()) {
 		return func() {}
 	}
 	var outcome sync.Once // either the report or the end
-	stop := j.app.After(period, func() {
+	stop := j.node.After(period, func() {
 		outcome.Do(func() {
-			j.app.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", period,
+			j.node.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", period,
 				"finding", findingJobOverdue)
 			j.report(next, hearsay.Finding{
 				Kind:    findingJobOverdue,

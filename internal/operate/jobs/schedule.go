@@ -1,4 +1,4 @@
-package app
+package jobs
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ const (
 	clockTolerance = time.Minute
 )
 
-// schedule is a periodic or a calendar.
-type schedule interface {
+// Schedule is the result of Every or At.
+type Schedule interface {
 	// check returns the mistake in the program's argument, if any.
 	check() error
 	// runsAtOnce reports whether a new job is due.
@@ -27,6 +27,12 @@ type schedule interface {
 	// periodAfter returns the time from one due time to the next, or 0 if none follows.
 	periodAfter(due time.Time) time.Duration
 }
+
+// Every returns the schedule of App.Job.
+func Every(period time.Duration) Schedule { return periodic{period} }
+
+// At returns the schedule of App.JobAt.
+func At(next func(time.Time) time.Time) Schedule { return calendar{next} }
 
 // periodic is due once in each period.
 type periodic struct{ period time.Duration }
