@@ -15,7 +15,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testproto"
-	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -207,19 +206,6 @@ func TestPageShowsOpenCalls(t *testing.T) {
 		awaitFrame(t, h.servedPage(t, "ui", "-admin", c.address, "-web", "127.0.0.1:0"), func(f *frame.Frame) bool {
 			return len(f.Calls) == 1 && f.Calls[0].Method == "hang" && strings.Join(f.Calls[0].Awaited, ",") == "c" && f.Traffic.CallsStarted == 2
 		})
-	})
-}
-
-func TestDevNodesHandleMethod(t *testing.T) {
-	inBubble(t, func(t *testing.T, h host) {
-		d := devNodes{host: h, open: func(id string) (transport.Opener, error) { return plain(id), nil }, nodes: make([]*gossip.Node, 1)}
-		defer d.close()
-		if err := d.start(testenv.Context(t), 0); err != nil {
-			t.Fatal(err)
-		}
-		if out := h.mustRun(t, "call", "dev/wait", `"0.001s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0.001s\"\n" {
-			t.Errorf("call prints %q", out)
-		}
 	})
 }
 

@@ -65,19 +65,14 @@ serves the UI itself, the command prints that link and ends, unless you give -we
 				return err
 			}
 			defer stop()
-			page := livepage.CheckingHandler(source, node)
+			page := livepage.Handler(source, node)
 			if f.admin != "" {
 				client, err := h.newClient(f.admin)
 				if err != nil {
 					return err
 				}
 				defer client.Close()
-				fields := typedstate.ClientOf(client)
-				state := livepage.StatePage{Reader: fields}
-				if isEditable {
-					state.Editor = fields
-				}
-				page = state.Beside(page)
+				page = statePageOf(client, isEditable).Beside(page)
 			}
 			link := livepage.NewLink(listener.Addr())
 			fmt.Fprintln(c.OutOrStdout(), "web UI:", link.URL())
@@ -125,9 +120,19 @@ func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, 
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	source = remoteSource(client)
+	if _, err := source(starting); err != nil {
+		client.Close()
+		return nil, nil, nil, withRemedy(c.admin, err)
+	}
+	return source, inventory.Remote(client), client.Close, nil
+}
+
+// remoteSource returns the source for the node behind an admin API.
+func remoteSource(client *admin.Client) livepage.Source {
 	var shards livepage.ShardSource
 	group := &livepage.QuorumSource{Status: client.QuorumStatus}
-	source = func(ctx context.Context) (frame.Sample, error) {
+	return func(ctx context.Context) (frame.Sample, error) {
 		sample, err := sampleOf(ctx, client)
 		if err != nil {
 			return sample, err
@@ -136,11 +141,14 @@ func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, 
 		sample.Placements, err = shards.Read(func() ([]frame.Placement, error) { return placementsOf(ctx, client) })
 		return sample, err
 	}
-	if _, err := source(starting); err != nil {
-		client.Close()
-		return nil, nil, nil, withRemedy(c.admin, err)
+}
+
+func statePageOf(client *admin.Client, isEditable bool) livepage.StatePage {
+	fields := typedstate.ClientOf(client)
+	if isEditable {
+		return livepage.StatePage{Reader: fields, Editor: fields}
 	}
-	return source, inventory.Remote(client), client.Close, nil
+	return livepage.StatePage{Reader: fields}
 }
 
 // placementsOf reads the first owners of all shards through the admin API of a node.

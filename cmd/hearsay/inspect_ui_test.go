@@ -108,7 +108,7 @@ func TestEveryPathOfEveryPageNeedsItsSecret(t *testing.T) {
 			own,
 			h.servedPage(t, "ui", "-admin", a.address, "-edit"),
 			h.servedPage(t, "ui", "-config", rarelyProbingObserver(t, a), "-web", "127.0.0.1:0"),
-			h.servedPage(t, "dev", "-nodes", "1", "-transport", "memory", "-web", "127.0.0.1:0"),
+			h.servedPage(t, "dev", "-nodes", "1", "-transport", "memory", "-web", "127.0.0.1:0", "-admin", anyPort),
 		}
 		client := testnode.Client(t)
 		for i, link := range links {
@@ -117,7 +117,7 @@ func TestEveryPathOfEveryPageNeedsItsSecret(t *testing.T) {
 			secret, otherSecret := path.Base(link), path.Base(links[(i+1)%len(links)])
 			server := strings.TrimSuffix(link, secret+"/")
 			for _, prefix := range []string{"", "/", otherSecret + "/", secret[:len(secret)-1] + "/", secret + "A/"} {
-				for _, route := range []string{"", "frames", "member?id=a", "act", "state/", "state/fields", "state/keys", "state/change"} {
+				for _, route := range []string{"", "frames", "act", "state/", "state/fields", "state/keys", "state/change"} {
 					requireStatus(t, client, server+prefix+route, http.StatusForbidden)
 				}
 			}
@@ -146,32 +146,4 @@ func TestPageOfObserver(t *testing.T) {
 		url := h.servedPage(t, "ui", "-config", file, "-web", "127.0.0.1:0")
 		awaitFrame(t, url, func(f *frame.Frame) bool { return len(f.Members) == 1 && statusOf(f, "a") == hearsay.StatusUp })
 	})
-}
-
-// TestDev kills a node of each cluster in the page, and starts it again.
-func TestDev(t *testing.T) {
-	testenv.Slow(t)
-	for _, network := range []string{"udp", "quic", "tcp", "memory"} {
-		runInBubble(t, network, func(t *testing.T, h host) {
-			url := h.servedPage(t, "dev", "-nodes", "4", "-transport", network, "-web", "127.0.0.1:0")
-			act := func(action string) {
-				answer, err := testnode.Client(t).Post(url+"act", "text/plain", strings.NewReader(action))
-				if err != nil {
-					t.Fatal(err)
-				}
-				_ = answer.Body.Close()
-				if answer.StatusCode != http.StatusOK {
-					t.Errorf("%s: %s", action, answer.Status)
-				}
-			}
-			isComplete := func(f *frame.Frame) bool {
-				return len(f.Groups) == 1 && len(f.Groups[0]) == 4 && statusOf(f, "n2") == hearsay.StatusUp
-			}
-			awaitFrame(t, url, isComplete)
-			act("kill n2")
-			awaitFrame(t, url, func(f *frame.Frame) bool { return statusOf(f, "n2") == hearsay.StatusDead })
-			act("start n2")
-			awaitFrame(t, url, isComplete)
-		})
-	}
 }

@@ -90,15 +90,15 @@ func (r *Running) NoteReload(c *Config, keys []string) {
 	r.profile.Store(&next)
 }
 
-// withProfile adds the profile to the admin API.
-func (r *Running) withProfile(api http.Handler) http.Handler {
+// withProfile adds the present profile to the admin API.
+func withProfile(api http.Handler, present func() *profile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if request.Method != http.MethodGet || request.URL.Path != profilePath {
 			api.ServeHTTP(w, request)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(r.profile.Load()) // after an error, the client has gone
+		_ = json.NewEncoder(w).Encode(present()) // after an error, the client has gone
 	})
 }
 

@@ -164,7 +164,7 @@ func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) 
 }
 
 func (p *accessPart) serve(ctx context.Context, r *Running) error {
-	return httpserver.ServeLocal(ctx, p.listener, r.withProfile(admin.Handler(r.Node, *r.Admin)), r.Node.Logger())
+	return httpserver.ServeLocal(ctx, p.listener, withProfile(admin.Handler(r.Node, *r.Admin), r.profile.Load), r.Node.Logger())
 }
 
 func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err error) {

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -43,7 +44,7 @@ func (p *webPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 func (*webPart) Start(context.Context, *Running) error { return nil }
 
 func (p *webPart) serve(ctx context.Context, r *Running) error {
-	page := livepage.CheckingHandler(livepage.NodeSource(r.Node), inventory.Local(r.Node))
+	page := livepage.Handler(livepage.NodeSource(r.Node), inventory.Local(r.Node))
 	if r.Admin.ClusterState != nil {
 		page = livepage.StatePage{Reader: newStateReader(r.Admin.ClusterState)}.Beside(page)
 	}
@@ -63,6 +64,12 @@ func (p *webPart) secretURL() string {
 		return ""
 	}
 	return p.link.URL()
+}
+
+// WithWebLink lets Host.WebLink find the web UI of a process that serves an admin API without being a daemon.
+func WithWebLink(api http.Handler, link livepage.Link) http.Handler {
+	host, _ := os.Hostname() // after an error, the command gets the same empty name
+	return withProfile(api, func() *profile { return &profile{Host: host, WebLink: link.URL()} })
 }
 
 // WebLink returns the link to the web UI of the daemon at an admin address. It is "" if none answers there, if it serves no UI or

@@ -21,7 +21,7 @@ import (
 
 const (
 	// Prefix begins the names of a job's lock and of its report.
-	Prefix       = "job/"
+	Prefix          = "job/"
 	maxJobNameBytes = 60
 	// The wait after a failed run doubles from firstRetry to lastRetry, but is never longer than the period.
 	firstRetry = time.Second

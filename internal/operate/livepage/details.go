@@ -1,9 +1,7 @@
 package livepage
 
 import (
-	"bytes"
 	"context"
-	"net/http"
 	"net/netip"
 	"slices"
 
@@ -54,36 +52,4 @@ func detailsOf(m hearsay.Member, metadata *hearsay.Metadata) details {
 		d.Version, d.Roles, d.Labels = metadata.Version, metadata.Roles, metadata.Labels
 	}
 	return d
-}
-
-// find takes an ID as the page has it, in which showControls may have replaced characters.
-func (r *roster) find(shownID string) details {
-	if d, isKnown := r.Members[shownID]; isKnown {
-		return d
-	}
-	wanted := encode(shownID)
-	for id, d := range r.Members {
-		if bytes.Equal(encode(id), wanted) {
-			return d
-		}
-	}
-	return details{}
-}
-
-// sendDetails answers with the details of one member. They are empty for an unknown one.
-func sendDetails(w http.ResponseWriter, r *http.Request, feed *feed) {
-	s, err := feed.read(r.Context())
-	if err != nil {
-		return // the viewer has gone
-	}
-	if s.failure != "" {
-		http.Error(w, s.failure, http.StatusServiceUnavailable)
-		return
-	}
-	var d details
-	if s.roster != nil {
-		d = s.roster.find(r.URL.Query().Get("id"))
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(encode(d)) // only the viewer can fail
 }

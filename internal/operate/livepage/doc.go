@@ -5,7 +5,7 @@
 //	handler.go    the routes
 //	events.go     the stream of events for one page
 //	feed.go       what all pages share, with the recent changes
-//	source.go     samples of nodes in this process; quorum.go and details.go add to them
+//	source.go     samples of a node in this process; quorum.go and details.go add to them
 //	inspector.go  the checks of the whole cluster, which run in the background
 //	overview.go   the verdict and the lists that follow from them
 //	state.go      the page of the typed cluster state

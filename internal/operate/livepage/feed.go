@@ -40,7 +40,7 @@ type snapshot struct {
 	changes []frame.Change
 	// changeCount counts all changes, also those that are no longer kept.
 	changeCount int
-	// overview is nil without an inspector. It is replaced only if it differs, and so is roster.
+	// overview is replaced only if it differs, and so is roster.
 	overview *overview
 	roster   *roster
 }
@@ -73,8 +73,7 @@ func (s *snapshot) addChanges(changes ...frame.Change) {
 
 // feed has the latest snapshot.
 type feed struct {
-	source Source
-	// inspector is nil if the page checks no cluster.
+	source    Source
 	inspector *inspector
 
 	// turn has capacity 1, and contains a token while a page uses the fields below. Unlike with a mutex, a page can stop waiting.
@@ -117,6 +116,7 @@ func (f *feed) refresh(ctx context.Context) {
 		f.recordFailure(fmt.Sprintf("no answer from the agent for %d s", answerTimeout/time.Second))
 	case err != nil:
 		f.recordFailure(err.Error())
+		f.recordProcesses(sample.Processes)
 	default:
 		f.recordConnection()
 		f.recordFrame(sample)
@@ -130,6 +130,15 @@ func (f *feed) recordFailure(reason string) {
 		f.latest.addChanges(frame.Change{At: time.Now().UnixMilli(), Kind: "problem", Text: "no connection: " + reason})
 	}
 	f.latest.failure = reason
+}
+
+// recordProcesses keeps the buttons of the last frame right, so that a node can be started when none runs.
+func (f *feed) recordProcesses(processes []frame.Process) {
+	members := frame.WithProcesses(slices.Clone(f.latest.frame.Members), processes)
+	if !reflect.DeepEqual(members, f.latest.frame.Members) && f.latest.frameVersion > 0 {
+		f.latest.frame.Members = members
+		f.latest.frameVersion++
+	}
 }
 
 func (f *feed) recordConnection() {
@@ -163,9 +172,6 @@ func (f *feed) recordFrame(sample frame.Sample) {
 }
 
 func (f *feed) recordOverview(sample frame.Sample) {
-	if f.inspector == nil {
-		return
-	}
 	if next := f.inspector.overview(sample); !reflect.DeepEqual(next, f.latest.overview) {
 		f.latest.addChanges(next.changesSince(f.latest.overview, sample.At)...)
 		f.latest.overview = next

@@ -26,40 +26,34 @@ const (
 	commonPolicy    = "style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 )
 
-// Handler returns the handler of the page. It has no authentication: put it behind Link.Guard, and serve it with
-// admin.Serve, which accepts only browsers on this host.
-//
-// The page changes nothing if act is nil. Otherwise it has a button for each process of the
-// samples, and calls act with "kill ID" or "start ID".
-func Handler(source Source, act func(action string) error) http.Handler {
-	return handlerOf(newFeed(source, nil), act)
-}
-
-// CheckingHandler is Handler for the view of one node, without actions. The page also checks the whole cluster through that node.
-func CheckingHandler(source Source, node inventory.Node) http.Handler {
-	return handlerOf(newFeed(source, &inspector{node: node}), nil)
-}
-
-func handlerOf(feed *feed, act func(action string) error) http.Handler {
+// Handler returns the handler of the page, which shows the view of one node, and checks the whole cluster through that node. It has
+// no authentication: put it behind Link.Guard, and serve it with admin.Serve, which accepts only browsers on this host.
+func Handler(source Source, node inventory.Node) http.Handler {
 	files, err := fs.Sub(assets, "assets")
 	if err != nil {
 		panic("BUG: " + err.Error())
 	}
+	feed := newFeed(source, &inspector{node: node})
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /frames", func(w http.ResponseWriter, r *http.Request) { sendEvents(w, r, feed) })
-	mux.HandleFunc("GET /member", func(w http.ResponseWriter, r *http.Request) { sendDetails(w, r, feed) })
-	if act != nil {
-		mux.HandleFunc("POST /act", func(w http.ResponseWriter, r *http.Request) {
-			action, err := io.ReadAll(io.LimitReader(r.Body, maxActionBytes))
-			if err == nil {
-				err = act(string(action))
-			}
-			if err != nil {
-				http.Error(w, err.Error(), http.StatusBadRequest)
-			}
-		})
-	}
+	return sameOrigin(contentPolicy, mux)
+}
+
+// WithActions adds to a page what its buttons need. It has one for each process of the samples, which calls act with "kill ID" or
+// "start ID".
+func WithActions(page http.Handler, act func(action string) error) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", page)
+	mux.HandleFunc("POST /act", func(w http.ResponseWriter, r *http.Request) {
+		action, err := io.ReadAll(io.LimitReader(r.Body, maxActionBytes))
+		if err == nil {
+			err = act(string(action))
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+		}
+	})
 	return sameOrigin(contentPolicy, mux)
 }
 

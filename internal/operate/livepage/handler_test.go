@@ -35,6 +35,16 @@ func request(t *testing.T, h http.Handler, method, path, body string, header ...
 	return w
 }
 
+// handlerFor returns the page for a source whose samples lack a view. They get that of the members a and b.
+func handlerFor(t *testing.T, source Source) http.Handler {
+	c := newScriptedCluster(t)
+	return Handler(func(ctx context.Context) (frame.Sample, error) {
+		sample, err := source(ctx)
+		sample.Views = []*hearsay.View{c.view}
+		return sample, err
+	}, c)
+}
+
 func TestPageUsesNoOtherHost(t *testing.T) {
 	h := Handler(nil, nil)
 	files, err := fs.Glob(assets, "assets/*")
@@ -58,7 +68,7 @@ func TestPageUsesNoOtherHost(t *testing.T) {
 }
 
 func TestForeignPagesAreRefused(t *testing.T) {
-	h := Handler(nil, func(string) error { return nil })
+	h := WithActions(Handler(nil, nil), func(string) error { return nil })
 	for _, test := range []struct {
 		name   string
 		header []string
@@ -89,7 +99,7 @@ func TestActionsNeedPermission(t *testing.T) {
 		t.Errorf("action on a read-only page: %d", w.Code)
 	}
 	var got string
-	h := Handler(nil, func(action string) error { got = action; return errors.New("no such node") })
+	h := WithActions(Handler(nil, nil), func(action string) error { got = action; return errors.New("no such node") })
 	if w := request(t, h, http.MethodPost, "/act", "kill n1"); w.Code != http.StatusBadRequest || got != "kill n1" || !strings.Contains(w.Body.String(), "no such node") {
 		t.Errorf("action %q: %d %s", got, w.Code, w.Body)
 	}
@@ -100,14 +110,14 @@ func TestFramesFollowSource(t *testing.T) {
 		var state atomic.Pointer[frame.Process]
 		var calls atomic.Int64
 		state.Store(&frame.Process{ID: "a", State: frame.ProcessRunning})
-		address := testnode.Serve(t, status.Serve, Handler(func(context.Context) (frame.Sample, error) {
+		address := testnode.Serve(t, status.Serve, handlerFor(t, func(context.Context) (frame.Sample, error) {
 			calls.Add(1)
 			p := state.Load()
 			if p == nil {
 				return frame.Sample{}, hearsay.ErrLeft
 			}
 			return frame.Sample{Processes: []frame.Process{*p}}, nil
-		}, nil))
+		}))
 		<-time.After(figuresInterval)
 		if calls.Load() != 0 {
 			t.Error("the source is in use without a viewer")
@@ -120,13 +130,13 @@ func TestFramesFollowSource(t *testing.T) {
 		}
 		defer answer.Body.Close()
 		lines := bufio.NewScanner(answer.Body)
-		// next returns the name and the data of the next event.
+		// next returns the name and the data of the next frame or failure.
 		next := func() (string, []byte) {
 			var name string
 			for lines.Scan() {
 				if text, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
 					name = text
-				} else if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+				} else if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok && name != "overview" {
 					return name, []byte(text)
 				}
 			}
@@ -158,7 +168,7 @@ func events(t *testing.T, source Source, d time.Duration) string {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	w := httptest.NewRecorder()
-	Handler(source, nil).ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/frames", nil))
+	handlerFor(t, source).ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/frames", nil))
 	return w.Body.String()
 }
 
@@ -173,7 +183,7 @@ func TestFrozenAgentIsAFailureUntilItAnswers(t *testing.T) {
 				return frame.Sample{}, nil
 			}
 		}, 10*time.Second)
-		if !strings.HasPrefix(got, "event: failure\ndata: {\"reason\":\"no answer from the agent for 5 s\"}\n\nevent: frame\n") {
+		if !strings.HasPrefix(got, "event: failure\ndata: {\"reason\":\"no answer from the agent for 5 s\"}\n\n") || !strings.Contains(got, "event: frame\n") {
 			t.Errorf("the viewer receives %s", got)
 		}
 	})
@@ -185,11 +195,12 @@ func TestDirectionMarksAreShownAsText(t *testing.T) {
 			return frame.Sample{Processes: []frame.Process{{ID: "é\\\u202ea\u2067\u200f\u061c\u009b\x1b\r\x7f\\u0007<"}}}, nil
 		}, time.Second)
 		var f frame.Frame
-		if err := json.Unmarshal([]byte(strings.TrimPrefix(got, "event: frame\ndata: ")), &f); err != nil {
+		_, data, _ := strings.Cut(got, "event: frame\ndata: ")
+		if err := json.NewDecoder(strings.NewReader(data)).Decode(&f); err != nil {
 			t.Fatal(err)
 		}
-		if want := `é\\u202ea\u2067\u200f\u061c\u009b\u001b\u000d\u007f\u0007<`; f.Members[0].ID != want {
-			t.Errorf("the ID is %+q, want %s", f.Members[0].ID, want)
+		if want := `é\\u202ea\u2067\u200f\u061c\u009b\u001b\u000d\u007f\u0007<`; f.Members[2].ID != want {
+			t.Errorf("the ID is %+q, want %s", f.Members[2].ID, want)
 		}
 	})
 }

@@ -12,65 +12,48 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// Source returns the present state of the nodes that a page shows.
+// Source returns the present state of the node that a page shows. Beside an error, a sample can still have its processes.
 type Source func(ctx context.Context) (frame.Sample, error)
 
 // NodeSource returns the source for one node in this process.
 func NodeSource(node *hearsay.Node) Source {
 	var shards ShardSource
 	quorum := quorumOf(node)
+	metadata := func(context.Context) (map[string]*hearsay.Metadata, error) {
+		byID := maps.Collect(node.Metadata().Gone())
+		maps.Insert(byID, node.Metadata().All())
+		return byID, nil
+	}
 	return func(context.Context) (sample frame.Sample, err error) {
-		sample = SampleOf(node)
-		sample.ClusterState = node.Stats().Libraries["clusterstate"].Gauges
-		sample.Quorum = quorum.Read()
+		stats := node.Stats()
+		sample = frame.Sample{
+			At: time.Now(), Cluster: node.Cluster(), Views: []*hearsay.View{node.View()}, Traffic: trafficOf(stats), Metadata: metadata,
+			ClusterState: stats.Libraries["clusterstate"].Gauges, Quorum: quorum.Read(),
+		}
+		if stats.Membership.OpenCalls+stats.Membership.RunningHandlers > 0 {
+			sample.Calls, _ = node.OpenCalls() // the next question fails too if the node has ended
+		}
 		if sample.Agreement, err = node.Agreement(); err != nil {
 			return sample, err
 		}
 		if sample.Findings, err = node.Findings(); err != nil {
 			return sample, err
 		}
-		sample.Placements, err = shards.Read(func() ([]frame.Placement, error) { return PlacementsOf(node) })
+		sample.Placements, err = shards.Read(func() ([]frame.Placement, error) { return placementsOf(node) })
 		return sample, err
 	}
 }
 
-// SampleOf returns the present state of nodes in this process, without placements.
-func SampleOf(nodes ...*hearsay.Node) frame.Sample {
-	s := frame.Sample{At: time.Now()}
-	for _, node := range nodes {
-		stats := node.Stats()
-		s.Cluster = node.Cluster()
-		s.Views = append(s.Views, node.View())
-		s.Traffic.SentBytes += stats.Transport.SentBytes
-		s.Traffic.ReceivedBytes += stats.Transport.ReceivedBytes
-		s.Traffic.RoundTrip += stats.Membership.RoundTrip.Seconds() * 1000 / float64(len(nodes))
-		s.Traffic.CallsStarted += stats.Membership.CallsStarted
-		s.Traffic.CallsFailed += stats.Membership.CallsFailed
-		s.Traffic.CallsHandled += stats.Membership.CallsHandled
-		if stats.Membership.OpenCalls+stats.Membership.RunningHandlers > 0 {
-			s.Calls = append(s.Calls, callsOf(node, nodes)...)
-		}
+func trafficOf(stats hearsay.Stats) frame.Traffic {
+	m := stats.Membership
+	return frame.Traffic{
+		SentBytes: stats.Transport.SentBytes, ReceivedBytes: stats.Transport.ReceivedBytes, RoundTrip: m.RoundTrip.Seconds() * 1000,
+		CallsStarted: m.CallsStarted, CallsFailed: m.CallsFailed, CallsHandled: m.CallsHandled,
 	}
-	if len(nodes) > 0 {
-		s.Metadata = func(context.Context) (map[string]*hearsay.Metadata, error) {
-			byID := maps.Collect(nodes[0].Metadata().Gone())
-			maps.Insert(byID, nodes[0].Metadata().All())
-			return byID, nil
-		}
-	}
-	return s
 }
 
-// callsOf returns the open calls of a node, without those that another observed node has made: it shows them itself.
-func callsOf(node *hearsay.Node, observed []*hearsay.Node) []hearsay.OpenCall {
-	open, _ := node.OpenCalls() // a node that has ended has none
-	return slices.DeleteFunc(open, func(c hearsay.OpenCall) bool {
-		return slices.ContainsFunc(observed, func(other *hearsay.Node) bool { return other != node && other.ID() == c.Caller })
-	})
-}
-
-// PlacementsOf returns the owners of all shards in the cluster of a node.
-func PlacementsOf(node *hearsay.Node) ([]frame.Placement, error) {
+// placementsOf returns the owners of all shards in the cluster of a node.
+func placementsOf(node *hearsay.Node) ([]frame.Placement, error) {
 	tables, err := placement.Inspect(node)
 	var all []frame.Placement
 	for _, name := range slices.Sorted(maps.Keys(tables)) {

@@ -2,27 +2,15 @@
 
 import { healthIcon, html } from "./marks.js";
 
-const interval = 1000; // between two requests, in milliseconds
-
 export class Details {
-  // read returns a promise of the details of a member.
+  // read returns the details of a member, or undefined.
   constructor(read) {
     this.read = read;
     this.element = html("dl", { id: "details" });
   }
 
-  // follow keeps the details of a member current, until it is called again. It takes undefined for no member.
-  async follow(id) {
-    const turn = this.turn = Symbol();
-    this.show({});
-    while (id !== undefined && turn === this.turn) {
-      const details = await this.read(id).catch(() => null); // the header shows a lost connection
-      if (details && turn === this.turn) this.show(details);
-      await new Promise(resolve => setTimeout(resolve, interval));
-    }
-  }
-
-  show(details) {
+  show(id) {
+    const details = this.read(id) ?? {};
     const text = JSON.stringify(details);
     if (text === this.text) return; // keeps the user's selection
     this.text = text;

@@ -13,18 +13,18 @@ function marked(group, inner) {
   return picture;
 }
 
-// legend returns the items of the legend. Only a demo and the simulator know the processes and all views.
-export function legend(hasProcesses) {
+// legend returns the items of the legend. Only a demo and the simulator know the processes, and only the simulator all views.
+export function legend({ hasProcesses, isSimulated }) {
   const items = [
     ...["up", "joining", "leaving", "suspect", "dead"].map(status => [icon(status, "group-0"), status]),
     [icon("removed"), "left"],
     ...["degraded", "unhealthy"].map(health => [healthIcon(health), health]),
-    ...hasProcesses ? [] : [[halo(), "has a problem"]],
+    ...isSimulated ? [] : [[halo(), "has a problem"]],
     [arrow("legend-accusation", "arrow"), "gets no answer"],
     [arrow("legend-call", "call-arrow"), "open call"],
   ];
-  if (hasProcesses) items.push(
-    [icon("up", "group-0 hollow"), "killed"],
+  if (hasProcesses) items.push([icon("up", "group-0 hollow"), "killed"]);
+  if (isSimulated) items.push(
     [marked("group-0", svg("path", { class: "bars", d: bars(10) })), "paused"],
     [marked("group-1", svg("text", { class: "letter" }, "B")), "sees other members"]);
   return items.map(item => html("li", {}, ...item));

@@ -15,7 +15,7 @@ export class Lists {
     this.nameOf = nameOf;
     this.rows = new Map(); // the elements of the table, by key
     this.tabs = new Map(["cluster", ...Object.keys(lists)].map(name =>
-      [name, html("a", { href: `#${name}`, hidden: Boolean(lists[name]?.needsOverview) }, html("span", {}, name), html("small"), html("b"))]));
+      [name, html("a", { href: `#${name}` }, html("span", {}, name), html("small"), html("b"))]));
     find("tabs").replaceChildren(...this.tabs.values());
     find("views").hidden = false;
     find("search").value = new URLSearchParams(location.search).get("search") ?? "";
@@ -59,16 +59,14 @@ export class Lists {
     const words = find("search").value.toLowerCase().split(/\s+/).filter(Boolean);
     const zones = new Map(this.state.frame.members.map(m => [m.id, m.zone]));
     for (const [name, list] of Object.entries(lists)) {
-      if (list.needsOverview && !this.state.overview) continue;
       const rows = list.rows(this.state).filter(row => words.every(word => textOf(row, zones).includes(word)));
       const tab = this.tabs.get(name);
-      tab.hidden = false;
       const troubled = rows.filter(row => row.isTroubled).length;
       tab.querySelector("small").textContent = rows.length || "";
       Object.assign(tab.querySelector("b"), { textContent: troubled || "", title: `${troubled} with a problem` });
       if (name !== this.view) continue;
       this.drawRows(rows.sort((a, b) => Boolean(b.isTroubled) - Boolean(a.isTroubled) || order.compare(a.key, b.key)));
-      find("list-note").textContent = this.state.overview?.notes?.[name] ?? "";
+      find("list-note").textContent = this.state.overview.notes?.[name] ?? "";
       find("list-empty").textContent = rows.length ? "" : this.emptyText(name, words);
     }
   }

@@ -7,9 +7,10 @@ import { Problems, problemsByMember } from "./problems.js";
 import { duration } from "./words.js";
 
 const find = id => document.getElementById(id);
+const state = { roster: new Map(), problems: new Map() };
 const page = new Page({
   time: at => new Date(at).toLocaleTimeString("en-GB"),
-  details: id => fetch(`member?${new URLSearchParams({ id })}`).then(answer => answer.json()),
+  details: id => state.roster.get(id),
   async act(action) {
     const answer = await fetch("act", { method: "POST", body: action });
     if (!answer.ok) page.addChange({ at: Date.now(), kind: "problem", text: await answer.text() });
@@ -17,7 +18,6 @@ const page = new Page({
 });
 const choose = id => page.toggle(id), nameOf = id => page.nameOf(id);
 const problems = new Problems(choose, nameOf), lists = new Lists(choose, nameOf);
-const state = { roster: new Map(), problems: new Map() };
 find("status").append(find("history"));
 find("status").hidden = false;
 addEventListener("hashchange", () => page.select(undefined));
@@ -31,7 +31,7 @@ function show(frame) {
   for (const m of frame.members) m.problems = state.problems.get(m.id);
   keepingFocus(() => {
     page.show([frame]);
-    if (state.overview) problems.show(state.overview, frame);
+    problems.show(state.overview, frame);
     lists.show(state);
   });
 }

@@ -13,7 +13,7 @@ const find = id => document.getElementById(id);
 export class Page {
   // name replaces the name of the cluster. titles has the name of each ring. time formats a
   // time in milliseconds. choose makes a click on a member an action, which also selects it.
-  // act performs an action on a process, if the page can do so. details reads what a member publishes.
+  // act performs an action on a process, if the page can do so. details returns what a member publishes.
   constructor({ name, titles = [""], time, choose, act, details }) {
     this.details = details && new Details(details);
     this.name = name;
@@ -68,7 +68,7 @@ export class Page {
   }
 
   showLegend(hasProcesses) {
-    if (hasProcesses !== this.hasProcesses) find("legend").replaceChildren(...legend(hasProcesses));
+    if (hasProcesses !== this.hasProcesses) find("legend").replaceChildren(...legend({ hasProcesses, isSimulated: !this.details }));
     this.hasProcesses = hasProcesses;
   }
 
@@ -165,7 +165,6 @@ export class Page {
 
   // select takes undefined for no member.
   select(id) {
-    if (id !== this.selected) this.details?.follow(id);
     this.selected = id;
     for (const ring of this.rings) ring.select(id);
     this.showMember();
@@ -173,6 +172,7 @@ export class Page {
   }
 
   showMember() {
+    this.details?.show(this.selected);
     const m = this.frames[0]?.members.find(m => m.id === this.selected);
     const lines = m ? [...otherProblems(m).map(kind => `problem: ${kind}`),
       m.returning && "returning", m.unreachable && "unreachable", m.zone && `zone ${m.zone}`, m.address, `generation ${m.generation}`, m.health && m.health !== "unreported" && `health ${m.health}`,

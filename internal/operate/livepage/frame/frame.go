@@ -147,7 +147,7 @@ type Recorder struct {
 func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 	isFirst := r.members == nil
 	f = &Frame{At: s.At.UnixMilli(), Cluster: s.Cluster, Traffic: s.Traffic, Agreement: s.Agreement, Findings: s.Findings, ClusterState: s.ClusterState}
-	if len(s.Views) == 1 && len(s.Processes) == 0 {
+	if len(s.Views) == 1 {
 		f.Self = s.Views[0].Self
 	}
 	viewsChanged := isFirst || !slices.Equal(r.views, s.Views)
@@ -163,7 +163,7 @@ func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 		f.Changes, r.groups = groupChanges(f.At, r.groups, r.latest), r.latest
 	}
 	if viewsChanged || groupsChanged || !slices.Equal(r.processes, s.Processes) {
-		members := withProcesses(membersOf(s.Views, r.groups), s.Processes)
+		members := WithProcesses(membersOf(s.Views, r.groups), s.Processes)
 		if !isFirst {
 			f.Changes = append(memberChanges(f.At, r.members, members), f.Changes...)
 			r.mistakes.add(r.members, members)
@@ -278,9 +278,9 @@ func failingServices(m hearsay.Member) map[string]hearsay.Health {
 	return failing
 }
 
-// withProcesses adds the true states of all processes to the members, which are sorted by
+// WithProcesses adds the true states of all processes to the members, which are sorted by
 // ID. A process that no node knows yet becomes a joining member.
-func withProcesses(members []Member, processes []Process) []Member {
+func WithProcesses(members []Member, processes []Process) []Member {
 	for _, p := range processes {
 		i, isKnown := slices.BinarySearchFunc(members, p.ID, func(m Member, id string) int { return cmp.Compare(m.ID, id) })
 		if !isKnown {

@@ -11,8 +11,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
-	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
-	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -44,16 +42,7 @@ func TestPageShowsCrash(t *testing.T) {
 	testenv.Long(t)
 	nodes := startNodes(t, 12)
 	check(t, nodes[3].SetHealth(hearsay.HealthDegraded))
-	source := func(context.Context) (frame.Sample, error) {
-		var running []*hearsay.Node
-		for _, node := range nodes {
-			if node.Err() == nil {
-				running = append(running, node)
-			}
-		}
-		return livepage.SampleOf(running...), nil
-	}
-	server := httptest.NewServer(livepage.Handler(source, nil))
+	server := httptest.NewServer(pageOf(nodes[0]))
 	t.Cleanup(server.Close) // after the browser
 
 	page := open(t, server.URL, 1280, 800, false)
@@ -143,11 +132,11 @@ func TestPageShowsCalls(t *testing.T) {
 			return nil, nil
 		}))
 	}
-	server := httptest.NewServer(livepage.Handler(func(context.Context) (frame.Sample, error) { return livepage.SampleOf(nodes...), nil }, nil))
+	server := httptest.NewServer(pageOf(nodes[0]))
 	t.Cleanup(server.Close) // after the browser
 
 	page := open(t, server.URL, 1280, 800, false)
-	page.await(`document.querySelectorAll(".node.up").length === 9 && document.querySelector("#calls").hidden`)
+	page.await(`document.querySelectorAll(".node.up").length === 9`)
 	_, err := nodes[0].WaitConverged(t.Context())
 	check(t, err)
 	go func() { _, _ = nodes[0].CallAll(t.Context(), "config/reload", nil) }()
@@ -162,7 +151,7 @@ func TestPageShowsCalls(t *testing.T) {
 func TestPageShowsClusterState(t *testing.T) {
 	testenv.Long(t)
 	node := startNodes(t, 1)[0]
-	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(node), nil))
+	server := httptest.NewServer(pageOf(node))
 	t.Cleanup(server.Close) // after the browser
 
 	page := open(t, server.URL, 1280, 800, false)

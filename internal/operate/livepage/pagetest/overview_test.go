@@ -40,7 +40,7 @@ func serve(t *testing.T, page http.Handler) string {
 
 // pageOf returns the page of an agent with -web.
 func pageOf(node *hearsay.Node) http.Handler {
-	return livepage.CheckingHandler(livepage.NodeSource(node), inventory.Local(node))
+	return livepage.Handler(livepage.NodeSource(node), inventory.Local(node))
 }
 
 // awaitText waits until the visible text of an element, with single spaces, matches a pattern.
@@ -287,7 +287,7 @@ func TestPageOfReadOnlyAddressSaysWhatIsMissing(t *testing.T) {
 	useTopic(t, "orders", nodes[1])
 	client, err := admin.NewClient(strings.Replace(serve(t, admin.ReadOnlyHandler(nodes[0], admin.Config{})), "http:", "tcp:", 1))
 	check(t, err)
-	page := open(t, serve(t, livepage.CheckingHandler(livepage.NodeSource(nodes[0]), inventory.Remote(client))), 1366, 768, false)
+	page := open(t, serve(t, livepage.Handler(livepage.NodeSource(nodes[0]), inventory.Remote(client))), 1366, 768, false)
 	page.awaitText("#banner", "^Not fully checked This shows only what n1 knows, because a read-only address")
 	page.show("topics")
 	page.awaitText("#rows", "^orders n2 none$")
@@ -306,7 +306,7 @@ func TestPageWithdrawsItsVerdictWithoutItsNode(t *testing.T) {
 		}
 		return livepage.NodeSource(node)(ctx)
 	}
-	page := open(t, serve(t, livepage.CheckingHandler(source, inventory.Local(node))), 1366, 768, false)
+	page := open(t, serve(t, livepage.Handler(source, inventory.Local(node))), 1366, 768, false)
 	page.awaitText("#verdict", "Nothing is wrong")
 	isGone.Store(true)
 	page.awaitText("#verdict", "No connection")
@@ -376,7 +376,7 @@ func TestProblemsOfALargeClusterAreAboveTheFold(t *testing.T) {
 	for i := range 200 {
 		f.ids = append(f.ids, fmt.Sprintf("web-%03d", i+1))
 	}
-	page := open(t, serve(t, livepage.CheckingHandler(f.source(t), f)), 1366, 768, false)
+	page := open(t, serve(t, livepage.Handler(f.source(t), f)), 1366, 768, false)
 	page.awaitText("#problems", "^10 problems 199 of 199 members checked.*carts: 6 of 199 shards short of a replica")
 	page.await(`document.querySelectorAll(".node.troubled").length === 9 && document.querySelector(".named[data-id=web-042]")`)
 	page.requireProblemsAboveTheFold()

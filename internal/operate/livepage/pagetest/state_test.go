@@ -31,7 +31,7 @@ func serveTypedState(t *testing.T) (url string, flags *clusterstate.Map[string, 
 	state := livepage.StatePage{Reader: fields, Editor: fields}
 	server := httptest.NewUnstartedServer(nil)
 	link := livepage.NewLink(server.Listener.Addr())
-	server.Config.Handler = link.Guard(state.Beside(livepage.Handler(livepage.NodeSource(node), nil)))
+	server.Config.Handler = link.Guard(state.Beside(pageOf(node)))
 	server.Start()
 	t.Cleanup(server.Close) // after the browser
 	return link.URL() + "state/", clusterstate.NewMap[string](b, clusterstate.Field[bool]{Number: 1})
