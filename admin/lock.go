@@ -25,14 +25,19 @@ type acquireRequest struct {
 }
 
 func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, error) {
+	return h.lend(ctx, body, nil)
+}
+
+// lend waits for a lock. admit may be nil.
+func (h *handler) lend(ctx context.Context, body *acquireRequest, admit lending.Admission) (lending.Lock, error) {
 	timeout, ttl := time.Duration(body.Timeout), time.Duration(body.TTL)
 	switch {
 	case body.Name == "":
-		return nil, newError(CodeBadRequest, "name is missing: give the name of the lock")
+		return lending.Lock{}, newError(CodeBadRequest, "name is missing: give the name of the lock")
 	case ttl < 0 || ttl > locks.MaxTTL:
-		return nil, newError(CodeBadRequest, "ttl is %v: give a positive duration up to %v, or omit it", ttl, locks.MaxTTL)
+		return lending.Lock{}, newError(CodeBadRequest, "ttl is %v: give a positive duration up to %v, or omit it", ttl, locks.MaxTTL)
 	case timeout < 0:
-		return nil, newError(CodeBadRequest, "timeout is %v: give a positive duration, or omit it to wait without a limit", timeout)
+		return lending.Lock{}, newError(CodeBadRequest, "timeout is %v: give a positive duration, or omit it to wait without a limit", timeout)
 	case timeout > 0:
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -40,22 +45,22 @@ func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, e
 	}
 	group, err := h.group()
 	if err != nil {
-		return nil, err
+		return lending.Lock{}, err
 	}
 	release, ok := h.lockWaiters.take(ctx)
 	if !ok {
-		return nil, newError(CodeBusy, "%d clients are already waiting for locks: try again later", maxLockWaiters)
+		return lending.Lock{}, newError(CodeBusy, "%d clients are already waiting for locks: try again later", maxLockWaiters)
 	}
 	defer release()
-	lock, err := h.lender.Acquire(ctx, group, body.Name, locks.Options{TTL: ttl, Try: body.Try})
+	lock, err := h.lender.Acquire(ctx, group, body.Name, locks.Options{TTL: ttl, Try: body.Try}, admit)
 	switch {
 	case errors.Is(err, locks.ErrHeld):
-		return nil, newError(CodeLockHeld, "%s", messageOf(err))
+		return lending.Lock{}, newError(CodeLockHeld, "%s", messageOf(err))
 	case errors.Is(err, context.DeadlineExceeded) && body.Try:
-		return nil, newError(CodeTimeout, "the quorum has not decided about the lock %q in time: %s", body.Name,
+		return lending.Lock{}, newError(CodeTimeout, "the quorum has not decided about the lock %q in time: %s", body.Name,
 			cmp.Or(locks.Of(group).Problem(), "to see why, run: hearsay quorum status"))
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, newError(CodeTimeout, "the lock %q was not granted within %v: %s", body.Name, timeout,
+		return lending.Lock{}, newError(CodeTimeout, "the lock %q was not granted within %v: %s", body.Name, timeout,
 			cmp.Or(locks.Of(group).Problem(), "to see its holder, run: hearsay quorum status"))
 	case err == nil:
 		h.Logger.Info("lock granted to a client", "node", h.node.ID(), "lock", lock.Name, "token", lock.Token)
@@ -73,11 +78,15 @@ type LockOptions struct {
 	Try bool
 }
 
+func (o LockOptions) request(name string) acquireRequest {
+	return acquireRequest{name, duration(o.Timeout), duration(o.TTL), o.Try}
+}
+
 // AcquireLock waits for a lock of the node's quorum, and returns its fencing token. The names are those of quorum.Group.Lead.
 // Work may begin after the first RenewLock.
 func (c *Client) AcquireLock(ctx context.Context, name string, options LockOptions) (token uint64, err error) {
 	var lock lending.Lock
-	err = c.post(ctx, "/v1/lock/acquire", acquireRequest{name, duration(options.Timeout), duration(options.TTL), options.Try}, &lock)
+	err = c.post(ctx, "/v1/lock/acquire", options.request(name), &lock)
 	return lock.Token, err
 }
 

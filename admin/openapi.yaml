@@ -362,6 +362,59 @@ paths:
               example: {name: billing, token: 1798421642184}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/lock/begin-run:
+    post:
+      operationId: beginRun
+      summary: Wait for a lock, and keep it only if its work has not succeeded in this period
+      description: If the run is due, go on as after /v1/lock/acquire, and record a success before the release.
+      x-read-only: false
+      x-errors: [no_quorum, lock_held, busy, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name, every]
+              properties:
+                name: {description: 1 to 128 bytes., type: string}
+                every: {$ref: "#/components/schemas/Duration", description: "The period, of at least 1s. Days begin at midnight UTC."}
+                timeout: {$ref: "#/components/schemas/Duration", description: "By default, the request waits until the client disconnects."}
+                ttl: {$ref: "#/components/schemas/Duration", description: As for /v1/lock/acquire.}
+                try: {description: As for /v1/lock/acquire., type: boolean}
+            example: {name: backup, every: 24h}
+      responses:
+        "200":
+          description: The decision.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [due]
+                properties:
+                  due: {description: Whether the lock is granted., type: boolean}
+                  token: {description: The fencing token of a run that is due., type: integer}
+                  last_run: {$ref: "#/components/schemas/Time", description: "The start of the last successful run, rounded to a minute or a shorter period."}
+              example: {due: true, token: 1798421642184, last_run: "2027-01-07T03:00:00Z"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/lock/record-run:
+    post:
+      operationId: recordRun
+      summary: Record that the run of /v1/lock/begin-run has succeeded
+      description: The node keeps trying until the last lease is over.
+      x-read-only: false
+      x-errors: [lock_lost, ended, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Lock"}
+            example: {name: backup, token: 1798421642184}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/lock/renew:
     post:
       operationId: renewLock

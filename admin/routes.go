@@ -106,6 +106,8 @@ var routes = []route{
 
 	// The quorum.
 	{http.MethodPost, "/v1/lock/acquire", changing, post("", (*handler).acquireLock)},
+	{http.MethodPost, "/v1/lock/begin-run", changing, post("", (*handler).beginRun)},
+	{http.MethodPost, "/v1/lock/record-run", changing, post("", (*handler).recordRun)},
 	{http.MethodPost, "/v1/lock/release", changing, post("", (*handler).releaseLock)},
 	{http.MethodPost, "/v1/lock/renew", changing, post("", (*handler).renewLock)},
 	{http.MethodPost, "/v1/quorum/free", changing, post("quorum free", (*handler).freeLock)},

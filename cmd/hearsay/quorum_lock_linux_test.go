@@ -22,8 +22,10 @@ import (
 // machine decides nothing. The times of the signals have their tests in package supervisor.
 type scriptedAgent struct {
 	*httptest.Server
-	answers            chan string
-	renewals, releases atomic.Int32
+	answers chan string
+	// run is the answer to the start of a run. With an empty one, the agent lacks that route.
+	run                         atomic.Pointer[string]
+	renewals, releases, records atomic.Int32
 }
 
 const (
@@ -50,6 +52,16 @@ func (a *scriptedAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/v1/lock/acquire":
 		fmt.Fprint(w, `{"name": "job", "token": 7}`)
+	case "/v1/lock/begin-run":
+		run := *a.run.Load()
+		if run == "" {
+			w.WriteHeader(http.StatusNotFound)
+			run = `{"code": "not_found", "error": "unknown endpoint"}`
+		}
+		fmt.Fprint(w, run)
+	case "/v1/lock/record-run":
+		a.records.Add(1)
+		fmt.Fprint(w, "{}")
 	case "/v1/lock/release":
 		a.releases.Add(1)
 	default:
@@ -209,4 +221,40 @@ func TestLockRunsNothingWithoutALockOrAProgram(t *testing.T) {
 	waiting.await(t, "waiting for job")
 	waiting.signal(syscall.SIGTERM)
 	waiting.requireEnd(t, exitFailure)
+}
+
+func TestLockWithAPeriodRecordsOnlyASuccess(t *testing.T) {
+	testenv.Long(t)
+	const due = `{"due": true, "token": 7}`
+	for _, c := range []struct {
+		name string
+		// run is the answer of the agent, which is empty for one of 0.6.
+		run, script string
+		code        int
+		printed     string
+		records     int32
+	}{
+		{"success", due, "echo done", exitDone, "done\n", 1},
+		{"failure", due, "exit 9", 9, "", 0},
+		{"interruption", due, "trap 'exit 0' TERM; kill $(cut -d' ' -f4 /proc/$PPID/stat); sleep 600 & wait", exitDone, "", 0},
+		{"not due", `{"due": false, "last_run": "2030-01-01T03:00:00Z"}`, "echo done", exitDone, "", 0},
+		{"old agent", "", "echo done", exitFailure, "hearsay lock: -every needs an agent of 0.7 or later", 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			agent := startScriptedAgent(t)
+			agent.run.Store(&c.run)
+			command := exec.Command("hearsay", "lock", "job", "-every", "24h", "--", "sh", "-c", c.script)
+			r := new(running)
+			command.Stdout, command.Stderr = &r.printed, &r.printed
+			r.startProcess(t, command)
+			r.requireEnd(t, c.code)
+			printed := r.printed.String()
+			if !strings.HasPrefix(printed, c.printed) || c.printed == "" && printed != "" {
+				t.Errorf("the command prints %q, want %q", printed, c.printed)
+			}
+			if records := agent.records.Load(); records != c.records {
+				t.Errorf("%d runs are recorded, want %d", records, c.records)
+			}
+		})
+	}
 }

@@ -4,4 +4,5 @@
 //	report.go    its findings, metrics and log
 //	record.go    the value of the lock
 //	schedule.go  when a job is due
+//	turn.go      the same decision for one start of "hearsay lock -every"
 package jobs

@@ -89,7 +89,7 @@ func (j *job) compete() {
 	group := nodeapi.Quorum(nodeapi.Of(j.node).Host)
 	for j.node.Err() == nil {
 		_ = group.Hold(ctx, Prefix+j.name, locks.Options{}, j.lead) // it returns at a drain, which the program can take back
-		j.sleep(ctx, time.Second)
+		sleep(ctx, j.node, time.Second)
 	}
 }
 
@@ -109,10 +109,8 @@ func (j *job) lead(tenure locks.Tenure, token uint64) error {
 
 // step runs the job if it is due, and otherwise waits for a while.
 func (j *job) step(tenure locks.Tenure, token uint64) {
-	_ = j.clock.AwaitCheck(tenure)
-	clock := j.clock.Now()
+	clock := awaitClock(tenure, j.node, j.clock)
 	if !clock.IsChecked {
-		j.sleep(tenure, time.Second)
 		return
 	}
 	if j.last.at.IsZero() && !j.schedule.runsAtOnce() {
@@ -129,13 +127,13 @@ func (j *job) step(tenure locks.Tenure, token uint64) {
 	switch {
 	case err != nil:
 		j.reportBrokenSchedule(err)
-		j.sleep(tenure, lastRetry)
+		sleep(tenure, j.node, lastRetry)
 	case due.IsZero():
 		j.report(due)
-		j.sleep(tenure, longestSleep)
+		sleep(tenure, j.node, longestSleep)
 	case due.After(now):
 		j.report(due)
-		j.sleep(tenure, min(due.Sub(now), longestSleep))
+		sleep(tenure, j.node, min(due.Sub(now), longestSleep))
 	default:
 		j.attempt(tenure, token, due, now)
 	}
@@ -159,7 +157,7 @@ func (j *job) attempt(tenure locks.Tenure, token uint64, due, now time.Time) {
 		return
 	}
 	j.reportFailure(j.node.Now().Add(j.retry))
-	j.sleep(tenure, j.retry)
+	sleep(tenure, j.node, j.retry)
 	j.retry = min(2*j.retry, lastRetry, cmp.Or(period, lastRetry))
 }
 
@@ -177,9 +175,19 @@ func (j *job) runOnce(ctx context.Context, due time.Time, token uint64) (err err
 	return j.run(ctx, due, token)
 }
 
+// awaitClock returns the cluster time. If that is unchecked, it has waited for a while, so the caller can ask again.
+func awaitClock(ctx context.Context, node hearsay.AnyNode, clock *clustertime.Clock) clustertime.Time {
+	_ = clock.AwaitCheck(ctx)
+	now := clock.Now()
+	if !now.IsChecked {
+		sleep(ctx, node, time.Second)
+	}
+	return now
+}
+
 // sleep waits for a time, or until ctx or the node ends.
-func (j *job) sleep(ctx context.Context, d time.Duration) {
-	ctx, cancel := j.node.WithTimeout(ctx, d)
+func sleep(ctx context.Context, node hearsay.AnyNode, d time.Duration) {
+	ctx, cancel := node.WithTimeout(ctx, d)
 	defer cancel()
-	_ = j.node.WaitSignal(ctx, nil)
+	_ = node.WaitSignal(ctx, nil)
 }

@@ -11,7 +11,8 @@ import (
 // the time that they are given, so all members come to the same result.
 
 const (
-	shortestPeriod = time.Second
+	// MinPeriod is the shortest time from one run to the next.
+	MinPeriod = time.Second
 	// clockTolerance is how far the cluster time can go back without a repeated run.
 	clockTolerance = time.Minute
 )
@@ -38,7 +39,7 @@ func At(next func(time.Time) time.Time) Schedule { return calendar{next} }
 type periodic struct{ period time.Duration }
 
 func (p periodic) check() error {
-	if p.period < shortestPeriod {
+	if p.period < MinPeriod {
 		return fmt.Errorf("the period is %v: give at least time.Second, or use App.Quorum.Lead for continuous work", p.period)
 	}
 	return nil
@@ -77,7 +78,7 @@ func (c calendar) periodAfter(due time.Time) time.Duration {
 	if err != nil || following.IsZero() {
 		return 0
 	}
-	return max(following.Sub(due), shortestPeriod)
+	return max(following.Sub(due), MinPeriod)
 }
 
 // after asks the program's function, and checks its answer.
@@ -95,7 +96,7 @@ func (c calendar) after(t time.Time) (due time.Time, err error) {
 	if !due.After(t) {
 		return time.Time{}, fmt.Errorf("for %v it returns %v, which is not later", t, due.UTC())
 	}
-	if earliest := t.Truncate(shortestPeriod).Add(shortestPeriod); due.Before(earliest) {
+	if earliest := t.Truncate(MinPeriod).Add(MinPeriod); due.Before(earliest) {
 		return earliest, nil
 	}
 	return due, nil

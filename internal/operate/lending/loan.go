@@ -1,6 +1,7 @@
 package lending
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -23,6 +24,8 @@ type loan struct {
 	tenure         locks.Tenure
 	ended          chan struct{}
 	period, margin time.Duration
+	// success is the result of the Admission, or nil.
+	success []byte
 
 	mu       sync.Mutex
 	hasEnded bool
@@ -125,6 +128,25 @@ func (l *loan) untilRenewal() time.Duration {
 	}
 	spare := time.Until(l.promisedUntil) - l.margin - l.period/4
 	return min(max(spare/4, l.period/16), l.period)
+}
+
+func (l *loan) recordSuccess(ctx context.Context) error {
+	if l.success == nil {
+		return ErrNoRun
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-l.ended:
+			cancel(errEnded)
+		case <-ctx.Done():
+		}
+	}()
+	if err := l.tenure.Write(ctx, l.success); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
 }
 
 func (l *loan) awaitEnd(stopped <-chan struct{}) {

@@ -3,7 +3,6 @@ package hosts
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,7 +27,7 @@ func lockRecipesOfManual(t *testing.T) lockRecipes {
 
 // The worker's shutdown lasts until the test creates the file "finish".
 var lockedPrograms = map[string]string{
-	"backup": "#!/bin/sh\nexit 9\n",
+	"backup": "#!/bin/sh\necho backing up\n",
 	"billing-worker": `#!/bin/sh
 trap 'echo stopping >&2; until [ -e finish ]; do sleep 0.1; done; echo finished >&2; exit' TERM
 echo working >&2
@@ -70,9 +69,9 @@ func TestLockRecipes(t *testing.T) {
 	l.split(client)
 	var jobs []*process.Process
 	for _, h := range l.hosts {
-		jobs = append(jobs, process.StartIn(t, "cron on "+h.name, h.command("sh", "-c", "mount --bind . /var/log && "+recipes.cron)))
+		jobs = append(jobs, process.StartIn(t, "cron on "+h.name, h.command("sh", "-c", recipes.cron)))
 	}
-	_ = jobs[3].AwaitEnd(t) // its exit code is checked with the others
+	<-time.After(10 * time.Second) // most of the outage that the worker's lease outlasts
 	agents[0].await("the death of the holder", func() bool { return agents[0].lastStatus(client.name) == hearsay.StatusDead })
 	l.heal()
 	agents[3].await("the next lease", func() bool { return agents[3].logCount("lease of the quorum again") > 0 })
@@ -99,13 +98,14 @@ func TestLockRecipes(t *testing.T) {
 	second.Await(t, "finished")
 	third.Await(t, "working")
 
-	var codes []int
+	var printed string
 	for _, job := range jobs {
-		_ = job.AwaitEnd(t)
-		codes = append(codes, job.ExitCode())
+		if err := job.AwaitEnd(t); err != nil {
+			t.Errorf("a cron job has failed: %v", err)
+		}
+		printed += job.Log()
 	}
-	slices.Sort(codes)
-	if !slices.Equal(codes, []int{4, 9, 73, 73}) {
-		t.Errorf("the cron jobs have the exit codes %v", codes)
+	if printed != "backing up\n" {
+		t.Errorf("the cron jobs have printed %q", printed)
 	}
 }
