@@ -5,7 +5,7 @@ import "slices"
 // serving lists the packages that may import net/http. Programs that do not import them
 // are smaller. Only tests import shardedtest, sim and testnode.
 var serving = []string{
-	"admin", "app", "app/apptest", "app/internal/member", "examples/chat", "examples/internal/processes",
+	"admin", "app", "app/apptest", "app/internal/member", "cmd/hearsay", "examples/chat", "examples/internal/processes",
 	"examples/silences", "examples/webhooks", "internal/agent/checks", "internal/agent/daemon",
 	"internal/agent/handlers", "internal/node/httproutes", "internal/operate/httpserver", "internal/operate/livepage",
 	"internal/test/testnode", "placement/sharded", "placement/sharded/internal/keyhttp", "placement/sharded/shardedtest",
