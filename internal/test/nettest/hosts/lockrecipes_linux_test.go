@@ -78,6 +78,7 @@ func TestLockRecipes(t *testing.T) {
 	if strings.Contains(first.Log(), "stopping") {
 		t.Fatal("the partition has ended the worker")
 	}
+	requireOneRun(t, jobs)
 
 	agents[3].signal(syscall.SIGTERM)
 	first.Await(t, "stopping")
@@ -97,7 +98,11 @@ func TestLockRecipes(t *testing.T) {
 	second.Send(t, syscall.SIGTERM)
 	second.Await(t, "finished")
 	third.Await(t, "working")
+}
 
+// requireOneRun waits for the commands of cron. That of the host which was cut off has waited for the quorum.
+func requireOneRun(t *testing.T, jobs []*process.Process) {
+	t.Helper()
 	var printed string
 	for _, job := range jobs {
 		if err := job.AwaitEnd(t); err != nil {
