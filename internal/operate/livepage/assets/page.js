@@ -96,7 +96,7 @@ export class Page {
     const rate = name => seconds > 0 ? bytes((traffic[name] - first[name]) / seconds / nodes) : ["–", ""];
     const shown = [["sent" + perNode, ...rate("sent_bytes")]];
     if (!perNode) shown.push(["received", ...rate("received_bytes")]);
-    if (traffic.round_trip) shown.push(["round trip", traffic.round_trip.toPrecision(2), "ms"]);
+    if (traffic.round_trip) shown.push(["round trip", twoDigits(traffic.round_trip), "ms"]);
     for (const [name, counter] of [["calls made", "calls_started"], ["calls handled", "calls_handled"], ["calls failed", "calls_failed"]]) {
       if (traffic[counter]) shown.push([name, ...seconds > 0 ? perSecond((traffic[counter] - (first[counter] ?? 0)) / seconds) : ["–", ""]]);
     }
@@ -228,14 +228,17 @@ export class Page {
   }
 }
 
+// twoDigits keeps all digits before the point, where toPrecision would use an exponent.
+const twoDigits = n => n < 99.5 ? n.toPrecision(2) : n.toFixed(0);
+
 function perSecond(n) {
   if (n >= 1e4) return [Math.round(n / 1e3), "k/s"];
-  return [n > 0 && n < 10 ? n.toFixed(1) : Math.round(Math.max(n, 0)), "/s"];
+  return [n > 0 && n < 9.95 ? n.toFixed(1) : Math.round(Math.max(n, 0)), "/s"];
 }
 
 function bytes(n) {
   if (n < 1000) return [Math.round(n), "B/s"];
-  return n < 1e6 ? [(n / 1e3).toPrecision(2), "kB/s"] : [(n / 1e6).toPrecision(2), "MB/s"];
+  return n < 1e6 ? [twoDigits(n / 1e3), "kB/s"] : [twoDigits(n / 1e6), "MB/s"];
 }
 
 function size(n = 0) {

@@ -99,7 +99,7 @@ export class Ring {
         placed.set(m.id, { angle: a, r, isQuiet });
       });
       angle += inZone.length * perSlot;
-      if (name) this.zone(name, from, angle, isQuiet ? 352 : 398);
+      if (name) this.zone(name, from, angle, isQuiet ? 352 : 408);
       angle += gap;
     }
     for (const [id, node] of this.nodes) if (!placed.has(id)) { node.element.remove(); this.nodes.delete(id); }
@@ -119,7 +119,7 @@ export class Ring {
     else if (isQuiet || longest * this.growth <= shortLabel) this.labels = "short";
     else this.labels = ids.length * this.growth <= levelLimit ? "level" : "radial";
     const reach = radius + 45 + (isCramped ? 0 : longest * characterWidth * this.growth);
-    const x = Math.max(450, reach), y = { short: 420 + 18 * this.growth, level: 390, inward: 390, radial: reach }[this.labels];
+    const x = Math.max(450, reach), y = { short: 428 + 18 * this.growth, level: 390, inward: 390, radial: reach }[this.labels];
     this.element.setAttribute("viewBox", `${-x} ${-y} ${2 * x} ${2 * y}`);
     this.element.style.setProperty("--growth", this.growth);
     return isQuiet;
@@ -139,7 +139,7 @@ export class Ring {
 
   // zone draws the arc and the name of a zone: at outerRadius, or on the circle if labels need the room outside.
   zone(name, from, to, outerRadius) {
-    const [r, nameRadius] = this.hasZonesInside ? [radius, radius - 14 - zoneWidth] : [outerRadius, outerRadius + 14];
+    const [r, nameRadius] = this.hasZonesInside ? [radius, radius - 14 - zoneWidth * Math.sqrt(this.growth)] : [outerRadius, outerRadius + 14];
     const middle = (from + to) / 2, isBelow = Math.cos(middle) < 0;
     const [a, b] = isBelow ? [to, from] : [from, to];
     const arc = (start, end, r) => `M${at(start, r)}A${r} ${r} 0 ${to - from > Math.PI ? 1 : 0} ${isBelow ? 0 : 1} ${at(end, r)}`;
@@ -271,7 +271,7 @@ export class Ring {
 
   drawShards(shards) {
     this.lastShards = shards;
-    this.shards.draw(shards, this.nodes, radius - this.size * 1.9 - (this.hasZonesInside ? zoneWidth : 0), this.selected);
+    this.shards.draw(shards, this.nodes, radius - this.size * 1.9 - (this.hasZonesInside ? zoneWidth * this.growth : 0), this.selected);
   }
 
   select(id) {

@@ -177,7 +177,7 @@ func (b *browser) await(condition string) {
 	}
 }
 
-// screenshot writes a picture of the page if the flag -screenshots is set.
+// screenshot writes a picture of the whole page if the flag -screenshots is set.
 func (b *browser) screenshot(name string) {
 	b.t.Helper()
 	if *screenshots == "" {
@@ -188,9 +188,11 @@ func (b *browser) screenshot(name string) {
 		return
 	}
 	var picture struct{ Data string }
-	b.call("Page.captureScreenshot", nil, &picture)
+	whole := b.evaluate(`({ x: 0, y: 0, width: innerWidth, height: document.documentElement.scrollHeight, scale: 1 })`)
+	b.call("Page.captureScreenshot", map[string]any{"clip": whole, "captureBeyondViewport": true}, &picture)
 	data, err := base64.StdEncoding.DecodeString(picture.Data)
 	check(b.t, err)
+	check(b.t, os.MkdirAll(*screenshots, 0o755))
 	check(b.t, os.WriteFile(file, data, 0o644))
 }
 

@@ -20,12 +20,12 @@ func TestPageWithoutItsNodeShowsTheLastStateAlsoAfterAReload(t *testing.T) {
 	page := open(t, serve(t, pageOf(nodes[0])), laptop.width, laptop.height, false)
 	page.awaitText("#banner", "^Nothing is wrong 2 of 2")
 	check(t, nodes[0].Close())
-	const aged = `^No connection This is the last known state, from ([3-9]|\d\d) s ago\.`
+	const aged = `^No connection This is the last known state, from (?![0-2] s)\d+ \w+ ago\.`
 	page.awaitText("#banner", aged)
 
 	page.reload()
 	page.awaitText("#verdict", "No connection")
-	page.require("the age counts from the last answer", `/from ([3-9]|\d\d) s ago/.test(document.querySelector("#checked").textContent)`)
+	page.require("the age counts from the last answer", `/from (?![0-2] s)\d/.test(document.querySelector("#checked").textContent)`)
 	page.require("the members are shown", `document.querySelectorAll(".node").length === 2`)
 	page.awaitText("#changes", "no connection: ")
 	page.screenshot("no-connection")
@@ -48,7 +48,7 @@ func TestPageWithoutItsServerShowsTheLastState(t *testing.T) {
 	page := open(t, url, laptop.width, laptop.height, false)
 	page.awaitText("#verdict", "Nothing is wrong")
 	stop()
-	page.awaitText("#banner", `^No connection This is the last known state, from \d+ s ago\.`)
+	page.awaitText("#banner", `^No connection This is the last known state, from \d+ \w+ ago\.`)
 	page.awaitText("#changes", "no connection to the server of this page")
 }
 

@@ -26,7 +26,8 @@ func TestPageOfDev(t *testing.T) {
 	page.screenshot("dev")
 
 	page.click("[data-id=n1] .hit")
-	page.click("#member .process")
+	page.tabTo(".process")
+	page.press("Enter")
 	page.awaitText("#member .process", "Start it again")
 	page.require("the button keeps the focus", `document.activeElement.matches(".process")`)
 	page.evaluate(`globalThis.actions = 0, globalThis.fetch = (send => (path, options) => (actions += path === "act", send(path, options)))(fetch)`)
@@ -40,7 +41,8 @@ func TestPageOfDev(t *testing.T) {
 		page.press("Escape")
 		page.click("[data-id=" + id + "] .hit")
 		page.awaitText("#member .process", button)
-		page.click("#member .process")
+		page.tabTo(".process")
+		page.press("Enter")
 	}
 	press("n2", "Kill")
 	press("n3", "Kill")
