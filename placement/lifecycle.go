@@ -126,7 +126,7 @@ func (s *Shards) leave(ctx context.Context) error {
 	}
 	err = s.waitHandedOver(ctx)
 	if err != nil && !errors.Is(err, hearsay.ErrClosed) {
-		return fmt.Errorf("%w: call Drain before Leave, with enough time", err)
+		return fmt.Errorf("%w; give the stop more time, and keep a member running that can take over", err)
 	}
 	return nil
 }

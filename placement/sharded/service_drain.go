@@ -199,7 +199,7 @@ func (s *Service) leave(ctx context.Context) error {
 	if s.placement.InContact() || s.countData().entries > 0 {
 		err := s.waitDrained(ctx)
 		if err != nil && s.countData().entries > 0 {
-			return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
+			return fmt.Errorf("%w; give the stop more time, and keep a member running that can take over", err)
 		}
 	}
 	s.prepareLeave()
