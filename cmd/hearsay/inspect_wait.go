@@ -31,6 +31,8 @@ type waitCondition struct {
 	discarded, abandoned []string
 	// needsView is false if -safe-to-discard is the only condition.
 	needsView bool
+	// asked is the ID of the node that the command has asked.
+	asked string
 	// freshness is that of the last view that the command has read.
 	freshness hearsay.Freshness
 	// isPartial is true if the members have agreed only apart from quarantines.
@@ -87,6 +89,8 @@ Exit codes:
 // summary returns a line for each condition that has held.
 func (c *waitCondition) summary(seen hearsay.Converged) (text string) {
 	switch {
+	case c.ready:
+		text = fmt.Sprintf("%s is ready, with %s up%s\n", cli.Word(c.asked), counted(seen.Members, "member", "members"), quarantineNote(c.isPartial))
 	case c.needsView && seen.Members == 1:
 		text = "1 member is up" + quarantineNote(c.isPartial) + "\n"
 	case c.needsView:
@@ -203,7 +207,7 @@ func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, e
 	if isCutOff(status) {
 		return nil, fmt.Errorf("node %s: %s", cli.Word(status.Node.ID), cutOffStatus)
 	}
-	c.freshness = status.View.Freshness
+	c.asked, c.freshness = status.Node.ID, status.View.Freshness
 	if c.freshness == hearsay.FreshnessPending {
 		return nil, fmt.Errorf("node %s does not know its cluster yet", cli.Word(status.Node.ID))
 	}

@@ -22,7 +22,7 @@ func TestWaitSafeToDiscardHoldsAfterTheStop(t *testing.T) {
 			t.Errorf("wait prints %q", out)
 		}
 		h.requireFailure(t, exitNotConverged, "2 members are up, 3 are required", append(ask, "-members", "3")...)
-		if out := h.mustRun(t, append(ask, "-ready")...); out != "2 members have the same view\nthe cluster does not need the volume of c\n" {
+		if out := h.mustRun(t, append(ask, "-ready")...); out != "a is ready, with 2 members up\nthe cluster does not need the volume of c\n" {
 			t.Errorf("with -ready, wait prints %q", out)
 		}
 		h.requireFailure(t, exitNotConverged, "no running member knows of b,c", append(ask, "-safe-to-discard", "b,c")...)
