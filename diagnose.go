@@ -12,11 +12,31 @@ import (
 //
 //	type Finding struct {
 //		Kind    string   // such as "split"; docs/reference/findings.md lists all but those of libraries
-//		Nodes   []string // the IDs of the nodes that have the problem
+//		Nodes   []string // the IDs of the nodes that have the problem, or suffer from it
 //		Problem string   // for people; the text may change between versions
 //		Remedy  string
+//		Subject Subject  // what it is about; a library may leave it out if that is its node
+//		Case    string   // tells apart some findings of one kind
+//		Cause   *Cause   // nil unless it follows from another finding
 //	}
 type Finding = diagnosis.Finding
+
+// Subject is what a [Finding] is about.
+//
+//	type Subject struct {
+//		Type    string   // "member", "service", "map", "job", "lock", "quorum", "cluster", or a word of a library
+//		Names   []string // of the services, maps, jobs or locks
+//		Members []string // the IDs of the members at fault, as far as they are known
+//	}
+type Subject = diagnosis.Subject
+
+// Cause names the [Finding] from which another one follows.
+//
+//	type Cause struct {
+//		Kind    string
+//		Subject Subject
+//	}
+type Cause = diagnosis.Cause
 
 // Diagnosis is the result of [Node.Diagnose].
 //
@@ -39,8 +59,7 @@ type Report = nodecore.Report
 
 // Report replaces what a library has reported, and does not wait. An empty report removes it. The findings appear in
 // [Node.Findings], [Node.Diagnose] compares each setting between the members that report it, and [Node.Stats] has the
-// metrics. Other members receive as many settings and findings as fit one datagram. A metric is left out if it is not a
-// finite number, or if its name is not UTF-8.
+// metrics. A metric is left out if it is not a finite number, or if its name is not UTF-8.
 func (n *Node) Report(library string, report Report) { n.core.Report(library, report) }
 
 // Findings returns the problems that this node knows, its own and those of other members. It sends nothing.
@@ -54,7 +73,8 @@ func (n *Node) Findings() ([]Finding, error) {
 }
 
 // Diagnose asks all members for their findings, and compares their settings, versions, keys and clocks. That costs two
-// datagrams for each member, and takes about three probe intervals if one does not answer.
+// datagrams for each member, or more for a long report, and takes about three probe intervals if one does not answer. While the
+// quorum elects a leader, or a member still misses one that has answered, it asks again for up to ten probe intervals.
 //
 // It returns the cause of ctx if ctx is done first, and [Node.Err] if the node stops.
 func (n *Node) Diagnose(ctx context.Context) (Diagnosis, error) { return n.core.Diagnose(ctx) }

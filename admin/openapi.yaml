@@ -1933,6 +1933,24 @@ components:
           nodes: {$ref: "#/components/schemas/TextsOrNull"}
           problem: {type: string}
           remedy: {type: string}
+          subject: {$ref: "#/components/schemas/Subject"}
+          case: {description: Tells apart some findings of one kind., type: string}
+          cause:
+            description: The finding from which this one follows, if any.
+            type: object
+            required: [kind, subject]
+            properties:
+              kind: {type: string}
+              subject: {$ref: "#/components/schemas/Subject"}
+
+    Subject:
+      description: What a finding is about.
+      type: object
+      required: [type]
+      properties:
+        type: {description: "member, service, map, job, lock, quorum, cluster, or a word of a library.", type: string}
+        names: {$ref: "#/components/schemas/Texts", description: "The names of the services, maps, jobs or locks."}
+        members: {$ref: "#/components/schemas/Texts", description: "The members at fault, as far as they are known."}
 
     Keys:
       description: Keys and certificates, without their secrets.

@@ -16,8 +16,8 @@ import (
 // a whole datagram.
 type examiner struct {
 	base
-	// report returns this node's report for the checkup of another node. It is nil before AnswerCheckups.
-	report func(now Instant, maxBytes int) []byte
+	// report answers the question of another node's checkup. It is nil before AnswerCheckups.
+	report func(now Instant, question []byte, maxBytes int) []byte
 	// checkup is this node's checkup in progress, or nil.
 	checkup *Checkup
 	// nonMembers has the last maxNonMembers senders that are no live members, the latest last.
@@ -169,7 +169,20 @@ func (c *Coordinator) Condition(now Instant) Condition {
 // AnswerCheckups sets the function that returns this node's report for the checkup of another node. Handle calls it,
 // and sends at most maxBytes. The coordinator does not read the report, and keeps it as long as an Outbound.
 func (c *Coordinator) AnswerCheckups(report func(now Instant, maxBytes int) []byte) {
-	c.examiner.report = report
+	inside{c: c}.AnswerQuestions(func(now Instant, _ []byte, maxBytes int) []byte { return report(now, maxBytes) })
+}
+
+// AnswerQuestions is AnswerCheckups for a function that reads Question.Text. It gets that with zeros at the end, and may not keep it.
+func (in inside) AnswerQuestions(report func(now Instant, question []byte, maxBytes int) []byte) {
+	in.c.examiner.report = report
+}
+
+// Question is a further question to one member, about the report that it has given in a checkup.
+type Question struct {
+	// ID is the node ID of the member.
+	ID string
+	// Text has a few bytes, which only the drivers read.
+	Text []byte
 }
 
 // Checkup asks all live members for their report.
@@ -181,6 +194,8 @@ type Checkup struct {
 
 	// probeSeries goes through the members of Answers in passes, and maps each ack back to its member and kind of probe.
 	probeSeries probeSeries
+	// questions has the question for each of Answers, or is nil if all are asked for their report.
+	questions []Question
 	// open is the number of members that have not answered yet.
 	open int
 	// answeredAt is when the latest member answered, or 0.
@@ -231,6 +246,20 @@ func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 			k.Answers = append(k.Answers, Answer{ID: e.ID()})
 		}
 	}
+	return c.beginCheckup(k)
+}
+
+// StartQuestions starts a checkup whose Answers are those to some questions, in their order. No other checkup may be in progress.
+func (in inside) StartQuestions(now Instant, questions []Question) *Checkup {
+	in.c.begin(now)
+	k := &Checkup{questions: questions}
+	for _, q := range questions {
+		k.Answers = append(k.Answers, Answer{ID: q.ID})
+	}
+	return in.c.beginCheckup(k)
+}
+
+func (c *Coordinator) beginCheckup(k *Checkup) *Checkup {
 	k.open = len(k.Answers)
 	k.probeSeries = c.newListedSeries(len(k.Answers), checkupQuestions)
 	k.IsDone = k.open == 0
@@ -247,11 +276,12 @@ func (x *examiner) step() Instant {
 		return Never
 	}
 	r := &k.probeSeries
+	mayConfirmRoutes := k.questions == nil && x.now < k.answeredAt.Add(routeCheckPeriods*x.cfg.ProbeInterval)
 	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2):
 		// Answers are still arriving, as when many members need a handshake. Go back to the start of the second pass.
 		r.turn = r.length
-	case k.open == 0 && x.now < k.answeredAt.Add(routeCheckPeriods*x.cfg.ProbeInterval) && len(x.peers.routes.unconfirmed()) > 0:
+	case k.open == 0 && mayConfirmRoutes && len(x.peers.routes.unconfirmed()) > 0:
 		// The questions have found a fallback route, which Condition reports only when it is confirmed.
 		if x.now >= k.confirmAt {
 			for _, e := range x.peers.routes.unconfirmed() { // routeCheck.beginPeriod checks too few for a caller that waits
@@ -300,6 +330,10 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 	}
 	d := x.openProbe(to, x.checkup.probeSeries.sequence(i, checkupReport))
 	d.envelope.Checkup = padding[d.envelope.Size()+checkupOverhead:]
+	if x.checkup.questions != nil {
+		d.envelope.Checkup = bytes.Clone(d.envelope.Checkup)
+		copy(d.envelope.Checkup, x.checkup.questions[i].Text)
+	}
 	x.post(d)
 	if isRepeated {
 		x.peers.routes.check(e)
@@ -316,7 +350,7 @@ func (x *examiner) isQuestion(env *hearsayv1.Envelope) bool {
 // answer sends this node's report.
 func (x *examiner) answer(from *sender) {
 	room := min(from.envelope.Size(), x.cfg.DatagramBudget) - checkupHeader
-	if report := x.report(x.now, room); len(report) <= room {
+	if report := x.report(x.now, from.envelope.Checkup, room); len(report) <= room {
 		d := x.openAnswer(x.replyTo(from), from.envelope.Sequence)
 		d.envelope.Checkup = report
 		x.postTo(from, d)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // This file tells users why a placement serves nothing: in the errors of package sharded (explain), and in the finding
@@ -38,7 +39,7 @@ func (t *Table) hasOwners() bool { return len(t.members) > 0 && t.members[0].Wei
 // noOwner returns the finding for a table without owners.
 func (s *Shards) noOwner() hearsay.Finding {
 	f := hearsay.Finding{
-		Kind: "no_owner", Nodes: []string{s.self},
+		Kind: diagnosis.NoOwner, Nodes: []string{s.self}, Subject: diagnosis.Named(diagnosis.OfMap, s.config.Name),
 		Problem: fmt.Sprintf("placement %q has no owner: no available member has opened it", s.config.Name),
 		Remedy:  "start such a member, or make one healthy; to list the members, run: hearsay members",
 	}
@@ -63,9 +64,11 @@ func (s *Shards) noOwner() hearsay.Finding {
 const ownerlessLimit = 5 * time.Second
 
 // checkOwnerless reports whether the placement has had no owner for ownerlessLimit. An empty view and the wait for a lease from
-// the quorum do not count, because the node and the quorum have their own findings for them. The caller holds mu.
+// the quorum do not count, because the node and the quorum have their own findings for them. Nor does the stop of the last
+// member, which serves its shards to the end. The caller holds mu.
 func (s *Shards) checkOwnerless() bool {
 	hasOtherFinding := s.node.View().Len() == 0 || s.lease != nil && !s.lease.isValid()
-	isOwnerless := !s.isClosed && !s.Table().hasOwners() && !hasOtherFinding
+	isEnding := s.isClosed || s.host.IsStopping()
+	isOwnerless := !isEnding && !s.Table().hasOwners() && !hasOtherFinding
 	return s.hasLasted(&s.ownerless, isOwnerless, max(ownerlessLimit, 5*s.runtime.ProbeInterval()), s.noOwner)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
@@ -33,7 +34,6 @@ const (
 	findingFewCandidates = "quorum_few_candidates"
 	findingStalled       = "quorum_stalled"
 	findingHalted        = "quorum_halted"
-	findingStranded      = "lock_stranded"
 )
 
 const (
@@ -78,7 +78,7 @@ func (g *Group) usualFindings(patience time.Duration) []*hearsay.Finding {
 	}
 	_, missing := g.presentAndMissingVoters()
 	if len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.allVotersPresentAt) >= patience {
-		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
+		found = append(found, g.lacking(g.absent(missing), findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
 			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
 	}
 	return append(found, g.halted(), g.stalled(), g.fewCandidates())
@@ -136,6 +136,23 @@ func (g *Group) mayNeedRecovery() bool {
 
 func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
 	return &hearsay.Finding{Kind: kind, Nodes: []string{g.node.ID()}, Problem: problem, Remedy: remedy}
+}
+
+// lacking returns a finding that follows from the absence of members.
+func (g *Group) lacking(members []string, kind, problem, remedy string) *hearsay.Finding {
+	f := g.finding(kind, problem, remedy)
+	f.Subject = hearsay.Subject{Type: diagnosis.OfQuorum, Members: members}
+	return f
+}
+
+// absent returns the members of those voters that do not run.
+func (g *Group) absent(voters []quorumv1.Voter) (members []string) {
+	for _, v := range voters {
+		if m, _ := g.node.View().Get(v.Member); !m.Status.Live() {
+			members = append(members, v.Member)
+		}
+	}
+	return members
 }
 
 // isNew reports whether the member has no group, or has just joined one and still waits for the first answer.
@@ -196,7 +213,7 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 	if len(emptied) > 0 {
 		problem += "; running, but without the " + raftlog.Name + " that has the vote: " + namesOf(emptied)
 	}
-	return g.finding(findingLost, problem, remedy)
+	return g.lacking(g.absent(missing), findingLost, problem, remedy)
 }
 
 // restartedWithNewLog returns those of the missing voters whose members are running as new candidates.
@@ -220,10 +237,12 @@ func (g *Group) blockedFounding() *hearsay.Finding {
 		return g.expiredCertificateFinding(findingForming, "does not reach the members that have a quorum in their data directories", expired)
 	}
 	remedy := "let them call quorum.Start, or set expect on agents"
+	var absent []string
 	if !slices.ContainsFunc(members, g.isRunning) {
+		absent = members
 		remedy = "start them, or repair the network; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
 	}
-	return g.finding(findingForming,
+	return g.lacking(absent, findingForming,
 		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+
 			list(members), remedy)
 }

@@ -15,8 +15,8 @@ const library = "quorum"
 type reporter struct {
 	// reportAt is the time of the next report to the node.
 	reportAt time.Duration
-	// logged has the text of each finding in the last report, by kind, so that only changes are logged.
-	logged map[string]string
+	// logged has the text of each finding in the last report, so that only changes are logged.
+	logged map[string]bool
 	// discarded is the reason why the member last gave up its Raft log, or "".
 	discarded string
 	// discardedAt is when that happened.
@@ -56,13 +56,11 @@ func (g *Group) report() {
 		g.runtime.Host.NoteClusterFound()
 	}
 	findings := g.findings(patienceIntervals * g.session.interval)
-	if f := g.stranded(); f != nil { // Status omits it, because scripts take its findings for faults of the quorum
-		findings = append(findings, *f)
-	}
-	logged := map[string]string{}
+	findings = append(findings, g.stranded()...) // Status omits these, because scripts take its findings for faults of the quorum
+	logged := map[string]bool{}
 	for _, f := range findings {
-		logged[f.Kind] = f.Summary()
-		if r.logged[f.Kind] != f.Summary() {
+		logged[f.Problem] = true
+		if !r.logged[f.Problem] {
 			g.node.Logger().Warn(f.String(), "finding", f.Kind)
 		}
 	}

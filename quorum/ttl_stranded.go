@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
@@ -127,36 +128,21 @@ func (g *Group) abandonedFor(s *longSession) uint64 {
 	return microseconds(max(-g.ago(s.abandonment.until), time.Microsecond))
 }
 
-// stranded reports the stranded locks, if this member is the Raft leader.
-func (g *Group) stranded() *hearsay.Finding {
+// stranded returns a finding for each stranded lock, if this member is the Raft leader.
+func (g *Group) stranded() (findings []hearsay.Finding) {
 	if g.replica == nil || !g.replica.leader.isCurrent() {
 		return nil
 	}
 	l := g.replica.leader
-	var holders []quorumv1.Holder
 	for _, s := range l.r.table.Sessions() {
-		if l.isStranded(s) {
-			holders = l.appendHolders(holders, s, s.Grants)
+		if !l.isStranded(s) {
+			continue
+		}
+		for _, h := range l.appendHolders(nil, s, s.Grants) {
+			findings = append(findings, diagnosis.OfStrandedLock(g.node.ID(), h.Name, h.Member, h.Token))
 		}
 	}
-	return strandedFinding(g.node.ID(), holders)
-}
-
-// strandedFinding returns the finding of the Raft leader, which names the oldest stranded lock, or nil without one. Its text has
-// no time, because each change of the text is logged.
-func strandedFinding(leader string, holders []quorumv1.Holder) *hearsay.Finding {
-	stranded := slices.DeleteFunc(slices.Clone(holders), func(h quorumv1.Holder) bool { return !h.IsStranded })
-	if len(stranded) == 0 {
-		return nil
-	}
-	oldest := slices.MinFunc(stranded, func(a, b quorumv1.Holder) int { return cmp.Compare(a.Token, b.Token) })
-	problem := fmt.Sprintf("keeps the lock %q for a holder on %s that no longer renews it", oldest.Name, oldest.Member)
-	if len(stranded) > 1 {
-		problem += fmt.Sprintf(", as one of %d such locks", len(stranded))
-	}
-	remedy := fmt.Sprintf("to see the time left, run: hearsay quorum status; "+
-		"only if you have made sure that the holder has stopped, and is not just cut off, run: hearsay quorum free %d", oldest.Token)
-	return &hearsay.Finding{Kind: findingStranded, Nodes: []string{leader}, Problem: problem, Remedy: remedy}
+	return findings
 }
 
 // Free implements locks.Group. The Raft leader keeps no request, so Free repeats it until the lock is no longer held.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -48,7 +49,7 @@ func (w *world) expiryOf(n *sim.Node) locks.Expiry {
 }
 
 func (w *world) reportsStranded(n *sim.Node) bool {
-	isStranded := func(f hearsay.Finding) bool { return f.Kind == findingStranded }
+	isStranded := func(f hearsay.Finding) bool { return f.Kind == diagnosis.LockStranded }
 	if slices.ContainsFunc(w.status(n).Findings, isStranded) {
 		w.t.Error("Status has a finding, although the quorum works")
 	}
@@ -79,7 +80,7 @@ func TestStrandedLockPassesOnWhenItsTimeLeftIsOver(t *testing.T) {
 		}
 		client.Crash()
 		w.run(strandedTime)
-		w.wantFinding(w.leader().node, findingStranded, `"backup"`, "on n3", fmt.Sprint("hearsay quorum free ", token))
+		w.wantFinding(w.leader().node, diagnosis.LockStranded, `"backup"`, "on n3", fmt.Sprint("hearsay quorum free ", token))
 		isReported, e := w.reportsStranded(asker), w.expiryOf(asker)
 		if !e.IsStranded || !isReported {
 			w.t.Errorf("a stranded lock has %+v", e)

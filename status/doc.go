@@ -26,7 +26,7 @@
 //	           missing if the view is current. A member that delays its return has returning
 //	agreement  members and ratio of hearsay.Agreement; null if the node's loop did not answer
 //	           within a second, or has stopped
-//	findings   the problems that the node knows: kind, nodes, problem, remedy; null like agreement
+//	findings   the problems that the node knows: kind, subject, cause, nodes, problem, remedy; null like agreement
 //	keys       keys and certificates of the node, and the certificates of members to which it
 //	           has a TLS connection: network, node_id, fingerprint, use, expires_at
 //	stats      the fields of hearsay.Stats in snake_case. Durations are in seconds and end in

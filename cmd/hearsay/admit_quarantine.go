@@ -57,7 +57,7 @@ func warnIfUnsaved(ctx context.Context, node *admin.Client, stderr io.Writer) {
 	if err != nil {
 		return // the quarantine is in force all the same
 	}
-	isUnsaved := func(f hearsay.Finding) bool { return strings.HasSuffix(f.Problem, diagnosis.UnsavedQuarantine) }
+	isUnsaved := func(f hearsay.Finding) bool { return f.Case == diagnosis.CaseUnsaved }
 	if slices.ContainsFunc(status.Findings, isUnsaved) {
 		fmt.Fprintln(stderr, "warning:", diagnosis.UnsavedQuarantine)
 	}

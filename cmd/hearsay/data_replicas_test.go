@@ -34,7 +34,7 @@ func (w *ward) startVoterAndKeeper(start func(i int, config sharded.Config) erro
 func (w *ward) abandonKeeper() string {
 	w.lose(between(1, 2))
 	w.pass(time.Minute)
-	_, text := w.doctor(1)
+	text := w.host.mustRun(w.T, "status", "-admin", w.admins[1]) // n1 is cut off, so doctor cannot confirm the loss
 	requireAll(w.T, text, "set Config.Cache")
 	w.Setenv(adminVariable, w.admins[1])
 	accept := w.commandIn(text, "replicas accept-loss")

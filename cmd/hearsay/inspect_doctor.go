@@ -25,7 +25,7 @@ func doctorCommand(h host) *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose cluster problems and suggest remedies",
 		Long: `Collects findings from all members and compares their settings, versions, keys and clocks. Each
-problem is printed with the affected nodes and a remedy. The command is read-only.` + clusterHelp + `
+problem is printed with what it is about, a remedy, and its consequences. The command is read-only.` + clusterHelp + `
 
 Exit codes:
   0  No problems found.
@@ -46,7 +46,7 @@ Exit codes:
 		},
 	}
 	f.register(c.Flags())
-	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: findings (kind, nodes, problem, remedy), examined, keys")
+	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON object: findings (kind, subject, cause, nodes, problem, remedy), examined, keys")
 	return c
 }
 
@@ -73,8 +73,9 @@ func (c *clusterFlags) diagnose(ctx context.Context) (hearsay.Diagnosis, error) 
 
 func printDiagnosis(w io.Writer, d hearsay.Diagnosis) error {
 	var text strings.Builder
-	for _, f := range d.Findings {
-		fmt.Fprintf(&text, "%s [%s]\n    %s\n", f.Summary(), cli.Word(f.Kind), f.Advice())
+	for _, p := range diagnosis.Problems(d.Findings) {
+		heading, lines := p.Lines()
+		fmt.Fprintf(&text, "%s\n    %s\n", heading, strings.Join(lines, "\n    "))
 	}
 	if len(d.Findings) == 0 {
 		fmt.Fprintf(&text, "nothing is wrong: examined %s\n", allMembers(len(d.Examined)))
@@ -88,7 +89,7 @@ func verdict(d hearsay.Diagnosis) error {
 	if len(d.Findings) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("problems found: %d; members examined: %d", len(d.Findings), len(d.Examined))
+	text := fmt.Sprintf("problems found: %d; members examined: %d", len(diagnosis.Problems(d.Findings)), len(d.Examined))
 	if hasKind(d.Findings, diagnosis.NotJoined) && len(d.Examined) <= 1 {
 		return cli.WithCode(exitNotJoined, text)
 	}

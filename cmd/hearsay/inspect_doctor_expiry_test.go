@@ -74,8 +74,7 @@ func TestLostQuorumNamesExpiredCertificates(t *testing.T) {
 			w.host.awaitQuorum(w.T, w.admins[1])
 			_, _ = w.nodes[2].Close(), w.nodes[3].Close()
 			w.pass(time.Minute)
-			_, text := w.doctor(1)
-			requireAll(w.T, text, "hearsay quorum recover")
+			requireAll(w.T, w.host.mustRun(w.T, "status", "-admin", w.admins[1]), "hearsay quorum recover")
 		})
 	}
 }

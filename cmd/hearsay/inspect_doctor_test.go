@@ -31,3 +31,16 @@ func TestCommandsNameAQuarantineOnAnotherHost(t *testing.T) {
 		})
 	}
 }
+
+func TestObserverGetsAllFindingsOfALongReport(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "a", "b")
+		var report gossip.Report
+		for i := range 50 {
+			report.Findings = append(report.Findings, gossip.Finding{Kind: fmt.Sprint("till-", i), Problem: "is empty", Remedy: "fill it"})
+		}
+		nodes[1].Report("shop", report)
+		file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
+		requireAll(t, h.requireFailure(t, exitNotConverged, "problems found: 50;", "doctor", "-config", file), "b: is empty [till-49]\n    fill it\n")
+	})
+}

@@ -87,9 +87,12 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, jobs jobList, chec
 	if s.View.Freshness != hearsay.FreshnessCurrent {
 		row("freshness", "%s", freshnessText(s.View.Freshness))
 	}
-	for _, f := range findings {
-		row("problem", "%s", f.Summary())
-		row("", "%s", f.Advice())
+	for _, p := range diagnosis.Problems(findings) {
+		heading, lines := p.Lines()
+		row("problem", "%s", heading)
+		for _, line := range lines {
+			row("", "%s", line)
+		}
 	}
 	var bound []string
 	for _, network := range slices.Sorted(maps.Keys(s.Node.Addresses)) {

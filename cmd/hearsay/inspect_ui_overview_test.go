@@ -20,6 +20,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/operate/inventory"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -116,7 +117,7 @@ func (s shop) pageThrough(t *testing.T, address string) string {
 // shownOverview is a part of the event "overview".
 type shownOverview struct {
 	Verdict  string
-	Findings []gossip.Finding
+	Problems []diagnosis.Problem
 	Gaps     []string
 	Maps     []inventory.Map
 	Jobs     []inventory.Job
@@ -178,15 +179,15 @@ func TestPageShowsTheWholeCluster(t *testing.T) {
 			"ui of a map's member": s.pageThrough(t, adminOf(t, admin.Handler(s.members[1], admin.Config{}))),
 		} {
 			got := watchPage(t, url, 2*time.Second)
-			requireEqual(t, name+": problems", fmt.Sprint(got.Verdict, len(got.Findings), got.Gaps), "problems2 []")
-			requireAll(t, fmt.Sprint(got.Findings), `key "secret3": cannot save secret`)
+			requireEqual(t, name+": problems", fmt.Sprint(got.Verdict, len(got.Problems), got.Gaps), "problems2 []")
+			requireAll(t, fmt.Sprint(got.Problems), `key "secret3": cannot save secret`)
 			requireEqual(t, name+": maps", got.Maps, []inventory.Map{carts})
 			requireEqual(t, name+": jobs", got.Jobs, []inventory.Job{job})
 			requireEqual(t, name+": topics", got.Topics, orders)
 		}
 
 		_ = s.members[2].Close()
-		carts.Members, carts.Faults = carts.Members[:2], []string{"4 of 4 shards short of a replica"}
+		carts.Members, carts.Faults = carts.Members[:2], []inventory.Fault{{Kind: "shard_below_copies", Text: "4 of 4 shards short of a replica"}}
 		time.Sleep(30 * time.Second)
 		requireEqual(t, "after a crash", watchPage(t, page, 2*time.Second).Maps, []inventory.Map{carts})
 	})

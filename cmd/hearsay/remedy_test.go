@@ -43,9 +43,9 @@ var remedies = map[string][]func(*ward){
 			w.Errorf("the view is %v after the remedy in %s", got, text)
 		}
 	}},
-	"cmd/hearsay/quorum.go quorum":             {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
-	"quorum/ttl_stranded.go quorum":            {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
-	"internal/codegen/compare_fields.go field": {pastedBy("cmd/hearsay/data_field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
+	"cmd/hearsay/quorum.go quorum":              {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
+	"internal/node/diagnosis/finding.go quorum": {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
+	"internal/codegen/compare_fields.go field":  {pastedBy("cmd/hearsay/data_field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
 	"internal/node/diagnosis/node.go forget": {
 		func(w *ward) { // a silent host
 			w.startUDP(3)

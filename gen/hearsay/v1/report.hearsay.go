@@ -4,6 +4,7 @@ package hearsayv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,10 +20,13 @@ type Report struct {
 	Settings map[string]string
 	Findings []ReportFinding
 	Keys     []ReportKey
-	// The node has more findings than fit the datagram.
+	// The node has more findings or settings than fit the datagram.
 	IsCut bool
 	// The certificate authorities that the node trusts, as many as fit. They are not in keys, which nodes compare.
 	Authorities []ReportKey
+	// The size and the hash of the whole report without its clock, if this is only a part. Further questions fetch the whole.
+	WholeBytes uint32
+	WholeHash  uint64
 
 	unknown wire.Unknown
 }
@@ -75,6 +79,22 @@ func (m *Report) GetAuthorities() []ReportKey {
 	return nil
 }
 
+// GetWholeBytes returns WholeBytes, or the zero value if it is absent or m is nil.
+func (m *Report) GetWholeBytes() uint32 {
+	if m != nil {
+		return m.WholeBytes
+	}
+	return 0
+}
+
+// GetWholeHash returns WholeHash, or the zero value if it is absent or m is nil.
+func (m *Report) GetWholeHash() uint64 {
+	if m != nil {
+		return m.WholeHash
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Report) String() string {
 	return wire.Text(m)
@@ -109,6 +129,12 @@ func (m *Report) Size() int {
 	}
 	for i := range m.Authorities {
 		n += 1 + wire.SizeBytes(m.Authorities[i].Size())
+	}
+	if m.WholeBytes != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.WholeBytes))
+	}
+	if m.WholeHash != 0 {
+		n += 9
 	}
 	return n
 }
@@ -177,6 +203,16 @@ func (m *Report) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Authorities[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := uint64(m.WholeBytes); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x58, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x58), v)
+		}
+	}
+	if v := m.WholeHash; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x61), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -260,15 +296,15 @@ func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if len(m.Findings) >= 32 {
+		if len(m.Findings) >= 65536 {
 			return wire.ErrLimit
 		}
-		if !budget.EnterItem(88) {
+		if !budget.EnterItem(168) {
 			return wire.ErrLimit
 		}
 		k := len(m.Findings)
 		if k == cap(m.Findings) {
-			m.Findings = wire.Grow(m.Findings, b[start:], 0x1a, 88, budget)
+			m.Findings = wire.Grow(m.Findings, b[start:], 0x1a, 168, budget)
 		}
 		m.Findings = m.Findings[:k+1]
 		if err := m.Findings[k].UnmarshalWithin(s, budget); err != nil {
@@ -351,6 +387,27 @@ func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// whole_bytes
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.WholeBytes = uint32(v)
+	} else {
+		m.WholeBytes = 0
+	}
+	// whole_hash
+	if i+8 < len(b) && b[i] == 0x61 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.WholeHash = v
+	} else {
+		m.WholeHash = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -396,15 +453,15 @@ func (m *Report) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if len(m.Findings) >= 32 {
+			if len(m.Findings) >= 65536 {
 				return wire.ErrLimit
 			}
-			if !budget.EnterItem(88) {
+			if !budget.EnterItem(168) {
 				return wire.ErrLimit
 			}
 			k := len(m.Findings)
 			if k == cap(m.Findings) {
-				m.Findings = wire.Grow(m.Findings, b[start:], 0x1a, 88, budget)
+				m.Findings = wire.Grow(m.Findings, b[start:], 0x1a, 168, budget)
 			}
 			m.Findings = m.Findings[:k+1]
 			if err := m.Findings[k].UnmarshalWithin(s, budget); err != nil {
@@ -460,6 +517,20 @@ func (m *Report) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x58:
+			// whole_bytes
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.WholeBytes = uint32(v)
+		case 0x61:
+			// whole_hash
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.WholeHash = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -508,7 +579,7 @@ func (m *Report) mergeSettings(b []byte, budget *wire.Budget) error {
 			}
 		}
 	}
-	if _, has := m.Settings[key]; !has && len(m.Settings) >= 64 {
+	if _, has := m.Settings[key]; !has && len(m.Settings) >= 65536 {
 		return wire.ErrLimit
 	}
 	if m.Settings == nil {
@@ -566,6 +637,12 @@ func (m *Report) Equal(o *Report) bool {
 			return false
 		}
 	}
+	if m.WholeBytes != o.WholeBytes {
+		return false
+	}
+	if m.WholeHash != o.WholeHash {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -601,6 +678,8 @@ func (m *Report) CopyFrom(o *Report) {
 	for i := range o.Authorities {
 		c.Authorities[i].CopyFrom(&o.Authorities[i])
 	}
+	c.WholeBytes = o.WholeBytes
+	c.WholeHash = o.WholeHash
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

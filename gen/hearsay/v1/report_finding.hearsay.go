@@ -5,6 +5,7 @@ package hearsayv1
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +17,12 @@ type ReportFinding struct {
 	Node    string
 	Problem string
 	Remedy  string
+	// What the finding is about, such as a lock with its name, and the members at fault. Release 0.6 sends none of these.
+	SubjectType string
+	Names       []string
+	Members     []string
+	// Tells apart the findings of a kind that programs treat differently.
+	Case string
 
 	unknown wire.Unknown
 }
@@ -52,6 +59,38 @@ func (m *ReportFinding) GetRemedy() string {
 	return ""
 }
 
+// GetSubjectType returns SubjectType, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetSubjectType() string {
+	if m != nil {
+		return m.SubjectType
+	}
+	return ""
+}
+
+// GetNames returns Names, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetNames() []string {
+	if m != nil {
+		return m.Names
+	}
+	return nil
+}
+
+// GetMembers returns Members, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetMembers() []string {
+	if m != nil {
+		return m.Members
+	}
+	return nil
+}
+
+// GetCase returns Case, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetCase() string {
+	if m != nil {
+		return m.Case
+	}
+	return ""
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *ReportFinding) String() string {
 	return wire.Text(m)
@@ -79,6 +118,18 @@ func (m *ReportFinding) Size() int {
 	}
 	if len(m.Remedy) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Remedy))
+	}
+	if len(m.SubjectType) > 0 {
+		n += 1 + wire.SizeBytes(len(m.SubjectType))
+	}
+	for _, v := range m.Names {
+		n += 1 + wire.SizeBytes(len(v))
+	}
+	for _, v := range m.Members {
+		n += 1 + wire.SizeBytes(len(v))
+	}
+	if len(m.Case) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Case))
 	}
 	return n
 }
@@ -124,6 +175,40 @@ func (m *ReportFinding) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x22), uint64(n))
 		}
 		b = append(b, m.Remedy...)
+	}
+	if n := len(m.SubjectType); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x2a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x2a), uint64(n))
+		}
+		b = append(b, m.SubjectType...)
+	}
+	for _, x := range m.Names {
+		n := len(x)
+		if n < 0x80 {
+			b = append(b, 0x32, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x32), uint64(n))
+		}
+		b = append(b, x...)
+	}
+	for _, x := range m.Members {
+		n := len(x)
+		if n < 0x80 {
+			b = append(b, 0x3a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x3a), uint64(n))
+		}
+		b = append(b, x...)
+	}
+	if n := len(m.Case); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x42, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x42), uint64(n))
+		}
+		b = append(b, m.Case...)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -245,6 +330,116 @@ func (m *ReportFinding) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Remedy = ""
 	}
+	// subject_type
+	if i+1 < len(b) && b[i] == 0x2a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.SubjectType != string(s) {
+			var ok bool
+			if m.SubjectType, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.SubjectType = ""
+	}
+	// names
+	m.Names = m.Names[:0]
+	for i+1 < len(b) && b[i] == 0x32 {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if len(m.Names) >= 65536 {
+			return wire.ErrLimit
+		}
+		if !budget.Charge(1, 16) {
+			return wire.ErrLimit
+		}
+		k := len(m.Names)
+		if k == cap(m.Names) {
+			m.Names = wire.Grow(m.Names, b[start:], 0x32, 16, budget)
+		}
+		m.Names = m.Names[:k+1]
+		if m.Names[k] != string(s) {
+			var ok bool
+			if m.Names[k], ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	}
+	// members
+	m.Members = m.Members[:0]
+	for i+1 < len(b) && b[i] == 0x3a {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if len(m.Members) >= 65536 {
+			return wire.ErrLimit
+		}
+		if !budget.Charge(1, 16) {
+			return wire.ErrLimit
+		}
+		k := len(m.Members)
+		if k == cap(m.Members) {
+			m.Members = wire.Grow(m.Members, b[start:], 0x3a, 16, budget)
+		}
+		m.Members = m.Members[:k+1]
+		if m.Members[k] != string(s) {
+			var ok bool
+			if m.Members[k], ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	}
+	// case
+	if i+1 < len(b) && b[i] == 0x42 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.Case != string(s) {
+			var ok bool
+			if m.Case, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.Case = ""
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -312,6 +507,76 @@ func (m *ReportFinding) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0x2a:
+			// subject_type
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.SubjectType != string(s) {
+				var ok bool
+				if m.SubjectType, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
+		case 0x32:
+			// names
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(m.Names) >= 65536 {
+				return wire.ErrLimit
+			}
+			if !budget.Charge(1, 16) {
+				return wire.ErrLimit
+			}
+			k := len(m.Names)
+			if k == cap(m.Names) {
+				m.Names = wire.Grow(m.Names, b[start:], 0x32, 16, budget)
+			}
+			m.Names = m.Names[:k+1]
+			if m.Names[k] != string(s) {
+				var ok bool
+				if m.Names[k], ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
+		case 0x3a:
+			// members
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if len(m.Members) >= 65536 {
+				return wire.ErrLimit
+			}
+			if !budget.Charge(1, 16) {
+				return wire.ErrLimit
+			}
+			k := len(m.Members)
+			if k == cap(m.Members) {
+				m.Members = wire.Grow(m.Members, b[start:], 0x3a, 16, budget)
+			}
+			m.Members = m.Members[:k+1]
+			if m.Members[k] != string(s) {
+				var ok bool
+				if m.Members[k], ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
+		case 0x42:
+			// case
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Case != string(s) {
+				var ok bool
+				if m.Case, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -344,6 +609,18 @@ func (m *ReportFinding) Equal(o *ReportFinding) bool {
 	if m.Remedy != o.Remedy {
 		return false
 	}
+	if m.SubjectType != o.SubjectType {
+		return false
+	}
+	if !slices.Equal(m.Names, o.Names) {
+		return false
+	}
+	if !slices.Equal(m.Members, o.Members) {
+		return false
+	}
+	if m.Case != o.Case {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -368,6 +645,10 @@ func (m *ReportFinding) CopyFrom(o *ReportFinding) {
 	c.Node = o.Node
 	c.Problem = o.Problem
 	c.Remedy = o.Remedy
+	c.SubjectType = o.SubjectType
+	c.Names = slices.Clone(o.Names)
+	c.Members = slices.Clone(o.Members)
+	c.Case = o.Case
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -21,13 +21,8 @@ const (
 // Library is the name under which a monitor reports to its node.
 const Library = "checks"
 
-const (
-	// pendingTolerance is how long after its timeout a check without a result becomes a finding.
-	pendingTolerance = 5 * time.Second
-	// maxFindingsOfState is the number of checks in one state that get a finding of their own. All findings of a member
-	// reach "hearsay doctor" in one datagram.
-	maxFindingsOfState = 3
-)
+// pendingTolerance is how long after its timeout a check without a result becomes a finding.
+const pendingTolerance = 5 * time.Second
 
 // report reports the findings and metrics. notPublished is the error of the last change of a health.
 func (m *Monitor) report(notPublished error) {
@@ -38,38 +33,19 @@ func (m *Monitor) report(notPublished error) {
 			Remedy: "remove labels, or raise state_budget",
 		})
 	}
-	byState := make(map[string][]*watched)
 	for _, w := range m.checks {
 		report.Gauges["passing."+w.Name], report.Counters["failures."+w.Name] = 0, float64(w.allFailures)
 		if state := states[w.result]; state == Passing {
 			report.Gauges["passing."+w.Name] = 1
 		} else if state != Pending || w.isOverdue {
-			byState[state] = append(byState[state], w)
+			f := w.finding(m.offeredServices())
+			if len(w.Services) > 0 {
+				f.Subject = hearsay.Subject{Type: diagnosis.OfService, Names: slices.Sorted(slices.Values(w.Services))}
+			}
+			report.Findings = append(report.Findings, f)
 		}
-	}
-	for _, state := range []string{Failing, Warning, Pending} {
-		report.Findings = append(report.Findings, m.findingsOf(byState[state])...)
 	}
 	m.cfg.Node.Report(Library, report)
-}
-
-// findingsOf returns the findings for checks that are in the same state.
-func (m *Monitor) findingsOf(checks []*watched) (findings []hearsay.Finding) {
-	var others []string
-	for _, w := range checks {
-		if len(findings) < maxFindingsOfState {
-			findings = append(findings, w.finding(m.offeredServices()))
-		} else {
-			others = append(others, w.Name)
-		}
-	}
-	if len(others) > 0 {
-		findings = append(findings, hearsay.Finding{
-			Kind: findings[0].Kind, Problem: fmt.Sprintf("these checks are %s too: %s", states[checks[0].result], diagnosis.List(others)),
-			Remedy: `"hearsay checks" on its host has their output`,
-		})
-	}
-	return findings
 }
 
 func (w *watched) finding(services []string) hearsay.Finding {

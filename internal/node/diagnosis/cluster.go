@@ -29,58 +29,6 @@ const (
 	settingKeys    = "the use of keys"
 )
 
-// maxSettings and maxFindings are the limits in the schema.
-const (
-	maxSettings = 64
-	maxFindings = 32
-)
-
-// Report returns the encoded report of a node, of at most maxBytes. settings should be equal on all members.
-func Report(f Facts, settings map[string]string, maxBytes int) []byte {
-	r := hearsayv1.Report{Clock: f.Now.Unix(), Settings: make(map[string]string), IsCut: true} // its bytes count, too
-	authorities := reportKeys(&r, f.Keys)
-	reportRevocations(&r, f.Transport)
-	isCut := false
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		value := text(settings[name])
-		name = text(name)
-		r.Settings[name] = value
-		if r.Size() > maxBytes || len(r.Settings) > maxSettings {
-			delete(r.Settings, name)
-			isCut = true
-		}
-	}
-	for _, found := range Find(f) {
-		for _, id := range reported(found, f.View.Self) {
-			r.Findings = append(r.Findings, hearsayv1.ReportFinding{
-				Kind: text(found.Kind), Node: id, Problem: text(found.Problem), Remedy: text(found.Remedy),
-			})
-			if r.Size() > maxBytes || len(r.Findings) > maxFindings {
-				r.Findings, isCut = r.Findings[:len(r.Findings)-1], true
-			}
-		}
-	}
-	r.IsCut = isCut
-	reportAuthorities(&r, authorities, maxBytes)
-	return r.AppendTo(nil)
-}
-
-// reported returns the nodes of a finding that belong in the report of a node. The node that asks has its own view of
-// third members, but does not see what happens on the links to them.
-func reported(found Finding, self string) []string {
-	switch {
-	case found.Kind == ServiceUnavailable: // it follows from any view
-	case found.Kind == NoAnswer, found.cause() == refused:
-		return found.Nodes
-	case found.Kind == Unreachable, found.Nodes[0] == self && found.Kind != Suspect:
-		return found.Nodes[:1]
-	}
-	return nil
-}
-
-// text makes a string valid for the decoder of the node that asks.
-func text(s string) string { return strings.ToValidUTF8(s, "?") }
-
 // minProbeAnswers tells a path that loses only large datagrams from one that loses any.
 const minProbeAnswers = 5
 
@@ -93,7 +41,7 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 	if len(answers) > 2 && !slices.ContainsFunc(answers, isHeard) {
 		f.IsCutOff = true // although it may still receive
 	}
-	l := findings(Find(f))
+	l := findings(Find(f)).byNode()
 	isInContact := !f.IsCutOff && f.Unreachable == nil
 	d := Diagnosis{Examined: []string{}, Keys: []transport.Key{}}
 	reports := make(map[string]*hearsayv1.Report)
@@ -115,8 +63,7 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
 		d.Examined, d.Keys = append(d.Examined, id), append(d.Keys, keysOf(id, reports[id])...)
 		if id != f.View.Self {
-			f.dropReadmitted(reports[id])
-			l.addReport(id, reports[id])
+			l.addReport(id, f.withoutReadmitted(reports[id]), reports[id].IsCut)
 		}
 	}
 	for m := range f.View.Members() {
@@ -131,8 +78,32 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 	}
 	l.compareSettings(reports)
 	l.compareClocks(reports, f.Now, took)
-	d.Findings = l.tidy()
+	d.Findings = WithoutLastResorts(l.tidy())
+	for i, found := range d.Findings {
+		if isInContact && d.contradicts(found, f.View) {
+			d.Findings[i] = found.Unconfirmed()
+		}
+	}
 	return d
+}
+
+// contradicts reports whether a finding misses a member that has just given its report, or has joined since the question.
+func (d Diagnosis) contradicts(f Finding, view *membership.View) bool {
+	isBack := func(id string) bool {
+		m, _ := view.Get(id)
+		return slices.Contains(d.Examined, id) || m.Status == membership.StatusJoining || m.Status == membership.StatusUp
+	}
+	missesMembers := slices.Contains([]string{Dead, Split, ViewNotCurrent, quorumForming, quorumLost, quorumDegraded, ShardDataMissing}, f.Kind)
+	return missesMembers && slices.ContainsFunc(f.Subject.Members, isBack)
+}
+
+// MayBeOver reports whether a finding is probably what a member still knows of a fault that has just ended. Nothing explains it, and
+// either its missing members are back, or it lacks nobody and only waits for an election or a transfer.
+func MayBeOver(d Diagnosis, view *membership.View) bool {
+	return slices.ContainsFunc(d.Findings, func(f Finding) bool {
+		isWaiting := slices.Contains([]string{quorumLost, stateNotLoaded}, f.Kind) && len(f.Subject.Members) == 0
+		return f.Cause == nil && (isWaiting || d.contradicts(f, view))
+	})
 }
 
 func keysOf(id string, r *hearsayv1.Report) (keys []transport.Key) {
@@ -149,7 +120,7 @@ func keysOf(id string, r *hearsayv1.Report) (keys []transport.Key) {
 // timeOf returns a time of a report. JSON has none after the year 9999.
 func timeOf(seconds int64) time.Time { return time.Unix(min(max(seconds, 0), 253402300799), 0).UTC() }
 
-// ClockOf returns the wall clock in a result of Report, rounded down to a second.
+// ClockOf returns the wall clock in the first answer of a Report, rounded down to a second.
 func ClockOf(report []byte) (clock time.Time, ok bool) {
 	var r hearsayv1.Report
 	err := r.Unmarshal(report)
@@ -157,19 +128,15 @@ func ClockOf(report []byte) (clock time.Time, ok bool) {
 }
 
 // addReport adds the findings of another member.
-func (l *findings) addReport(id string, r *hearsayv1.Report) {
-	for _, found := range r.Findings {
+func (l *findings) addReport(id string, reported []Finding, isCut bool) {
+	for _, found := range reported {
 		if found.Kind == Returning { // the member itself knows the time
-			for i, known := range *l {
-				if known.Kind == Returning {
-					(*l)[i].Nodes = slices.DeleteFunc(known.Nodes, func(node string) bool { return node == id })
-				}
-			}
+			*l = slices.DeleteFunc(*l, func(known Finding) bool { return known.Kind == Returning && known.Nodes[0] == id })
 		}
-		l.add(found.Kind, found.Problem, found.Remedy, found.Node)
+		*l = append(*l, found)
 	}
-	if r.IsCut {
-		l.add(Incomplete, "has more to report than fits in a datagram", "run hearsay doctor there", id)
+	if isCut {
+		l.add(Incomplete, "has more to report than has arrived", "run hearsay doctor there", id)
 	}
 }
 

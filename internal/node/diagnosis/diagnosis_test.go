@@ -20,6 +20,10 @@ func healthy(id string) Facts {
 	return Facts{View: &membership.View{Self: id}, Now: time.Unix(1e9, 0), Condition: membership.Condition{ProbeInterval: time.Second}}
 }
 
+func firstAnswer(f Facts, settings map[string]string, maxBytes int) []byte {
+	return NewReport(f, settings).Answer(nil, maxBytes)
+}
+
 // Each member asks the other two, and finds the same.
 func TestOneOfThreeDiffers(t *testing.T) {
 	for want, change := range map[string]func(*Facts, map[string]string){
@@ -45,7 +49,7 @@ func TestOneOfThreeDiffers(t *testing.T) {
 			if all[i].Keys = []transport.Key{{Fingerprint: "1", Use: transport.KeyEncrypts}}; i == 2 {
 				change(&all[i], settings)
 			}
-			answers = append(answers, membership.Answer{ID: all[i].View.Self, HasAnswered: true, Report: Report(all[i], settings, 1000)})
+			answers = append(answers, membership.Answer{ID: all[i].View.Self, HasAnswered: true, Report: firstAnswer(all[i], settings, 1000)})
 		}
 		for _, f := range all {
 			if d := Combine(f, answers, 0); !strings.HasPrefix(fmt.Sprint(d.Findings), want) || len(d.Findings) > 1 || len(d.Examined) != 3 {
@@ -59,20 +63,6 @@ func TestMemberWithoutReportHasAnotherVersion(t *testing.T) {
 	d := Combine(healthy("a"), []membership.Answer{{ID: "b", HasAnswered: true}, {ID: "c", HasAnswered: true, Report: []byte{0xff}}}, 0)
 	if got := fmt.Sprint(d.Findings); !strings.HasPrefix(got, "[b, c: runs another version of hearsay") {
 		t.Error(got)
-	}
-}
-
-func TestReportFitsItsDatagram(t *testing.T) {
-	f := healthy("b")
-	for i := range 100 {
-		f.View.Quarantines = append(f.View.Quarantines, membership.Quarantine{QuarantineTarget: membership.QuarantineTarget{ID: fmt.Sprint("it's ", i)}})
-	}
-	for _, limit := range []int{464, math.MaxInt} {
-		report := Report(f, nil, limit)
-		got := fmt.Sprint(Combine(healthy("a"), []membership.Answer{{ID: "b", Report: report}}, 0).Findings)
-		if len(report) > limit || !strings.Contains(got, `release -id 'it'\''s 0'`) || !strings.Contains(got, "b: has more to report") {
-			t.Errorf("%d bytes: %s", len(report), got)
-		}
 	}
 }
 
@@ -121,7 +111,7 @@ func TestSharedAddressInAReportExplainsTheReturnOfTheOtherMember(t *testing.T) {
 		at("a", "10.0.0.1:7946", membership.StatusUp), at("b", "10.0.0.2:7946", membership.StatusDead), at("c", "10.0.0.2:7946", membership.StatusDead),
 	}})
 	report := &hearsayv1.Report{Clock: f.Now.Unix(), Findings: []hearsayv1.ReportFinding{{Kind: SharedAddress, Node: "b", Problem: twinsPrefix + "10.0.0.2:7946"}}}
-	got := Combine(f, []membership.Answer{{ID: "a", Report: Report(f, nil, math.MaxInt)}, {ID: "b", Report: report.AppendTo(nil)}}, 0).Findings
+	got := Combine(f, []membership.Answer{{ID: "a", Report: NewReport(f, nil).Whole()}, {ID: "b", Report: report.AppendTo(nil)}}, 0).Findings
 	if len(got) != 1 || got[0].Kind != SharedAddress || fmt.Sprint(got[0].Nodes) != "[b c]" {
 		t.Errorf("got %v", got)
 	}

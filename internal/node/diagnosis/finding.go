@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,11 +12,17 @@ import (
 type Finding struct {
 	// Kind is one of Kinds, or a kind of a later version.
 	Kind string `json:"kind"`
-	// Nodes has the IDs of the nodes that have the problem, sorted.
+	// Nodes has the sorted IDs of the nodes that have the problem, or suffer from it.
 	Nodes []string `json:"nodes"`
 	// Problem and Remedy are texts for people. They may change between versions.
 	Problem string `json:"problem"`
 	Remedy  string `json:"remedy"`
+	// Subject is what the finding is about. Its source may leave out what WithSubject adds.
+	Subject Subject `json:"subject,omitzero"`
+	// Case tells apart the findings of a kind that programs treat differently. It is empty for most.
+	Case string `json:"case,omitempty"`
+	// Cause is nil unless the finding follows from another one in the same list.
+	Cause *Cause `json:"cause,omitempty"`
 }
 
 // The kinds of findings. docs/reference/findings.md describes each one.
@@ -59,6 +64,63 @@ const (
 	StillDrained       = "still_drained" // the agent reports it
 )
 
+// The kinds of libraries and of the agent that have a part in cause.go or subject.go.
+const (
+	quorumDisk          = "quorum_disk"
+	quorumHalted        = "quorum_halted"
+	quorumForming       = "quorum_forming"
+	quorumLost          = "quorum_lost"
+	quorumDegraded      = "quorum_degraded"
+	quorumFewCandidates = "quorum_few_candidates"
+	quorumExpect        = "quorum_expect"
+	quorumConflict      = "quorum_conflict"
+	LockStranded        = "lock_stranded"
+
+	stateDiffers   = "clusterstate-differs"
+	stateNotLoaded = "clusterstate-not-loaded"
+	stateFull      = "clusterstate-full"
+	stateForeign   = "clusterstate-foreign"
+
+	ShardDataMissing    = "shard_data_missing"
+	ShardTooFew         = "shard_too_few_replicas"
+	ShardBelowCopies    = "shard_below_copies"
+	shardWaits          = "shard_waits_for_members"
+	shardBeganWithout   = "shard_began_without_data"
+	shardCopyFailed     = "shard_copy_failed"
+	shardLinkMissing    = "shard_link_missing"
+	shardClockWrong     = "shard_clock_wrong"
+	shardDiskFull       = "shard_disk_full"
+	shardDiskSlow       = "shard_disk_slow"
+	shardStoreFailed    = "shard_store_failed"
+	shardStoreForeign   = "shard_store_foreign"
+	shardSettingsDiffer = "shard_settings_differ"
+
+	checkFailing = "check_failing"
+	checkWarning = "check_warning"
+	checkPending = "check_pending"
+)
+
+// The kinds that only the web UI has. Every deployment causes them for a moment, so they do not fail hearsay doctor.
+const (
+	Unhealthy       = "unhealthy"
+	Degraded        = "degraded"
+	ShardsNotServed = "shards_not_served"
+)
+
+// The values of Finding.Case.
+const (
+	// caseRefused is PeerRefused on a member that others refuse, and not on a node that refuses strangers.
+	caseRefused = "refused"
+	// caseRevoked is caseRefused for a revoked certificate.
+	caseRevoked = "revoked"
+	// caseExpired is Certificate on a node that no member accepts any more.
+	caseExpired = "expired"
+	// caseTwins is SharedAddress for members that all run.
+	caseTwins = "twins"
+	// CaseUnsaved is a Quarantine that is not on the disk.
+	CaseUnsaved = "unsaved"
+)
+
 // LocalKinds are the kinds that Find returns, and Kinds all of them.
 var (
 	LocalKinds = []string{
@@ -77,6 +139,19 @@ func OfOldMembers(ids []string) Finding {
 		Nodes:   slices.Sorted(slices.Values(ids)),
 		Problem: "runs a release before 0.6, which is too old for the members with this release",
 		Remedy:  "start the upgraded members with their old release again, and go through 0.6; or stop all members, and start all with this release",
+	}
+}
+
+// OfStrandedLock returns the finding of the Raft leader for a lock that its holder no longer renews. Its text has no time, because
+// each change of the text is logged.
+func OfStrandedLock(leader, name, holder string, token uint64) Finding {
+	return Finding{
+		Kind:    LockStranded,
+		Nodes:   []string{leader},
+		Subject: Named(OfLock, name, holder),
+		Problem: fmt.Sprintf("the lock %q is kept for a holder on %s that no longer renews it", name, holder),
+		Remedy: fmt.Sprintf("to see the time left, run: hearsay quorum status; "+
+			"only if you have made sure that the holder has stopped, and is not just cut off, run: hearsay quorum free %d", token),
 	}
 }
 
@@ -127,124 +202,26 @@ func Argument(text string) string {
 // findings is a list under construction.
 type findings []Finding
 
+// finding returns a finding about some nodes.
+func finding(kind, problem, remedy string, nodes ...string) Finding {
+	return Finding{Kind: kind, Nodes: slices.Clone(nodes), Problem: problem, Remedy: remedy}
+}
+
+// about returns a finding with a subject.
+func (f Finding) about(subjectType string, names, members []string) Finding {
+	f.Subject = Subject{subjectType, names, members}
+	return f
+}
+
+// in returns a finding with a case.
+func (f Finding) in(variant string) Finding {
+	f.Case = variant
+	return f
+}
+
 // add adds a finding, unless no node has it.
 func (l *findings) add(kind, problem, remedy string, nodes ...string) {
 	if len(nodes) > 0 {
-		*l = append(*l, Finding{kind, slices.Clone(nodes), problem, remedy})
+		*l = append(*l, finding(kind, problem, remedy, nodes...))
 	}
-}
-
-// refused stands in causes for the kind PeerRefused on the member that is refused.
-const refused = "refused"
-
-func (f Finding) cause() string {
-	if f.Kind == PeerRefused && strings.HasPrefix(f.Problem, refusedPrefix) {
-		return refused
-	}
-	return f.Kind
-}
-
-// causes has for each symptom the kinds that explain it on the same node.
-var causes = map[string][]string{
-	Dead:        {Unreachable, SharedAddress, Returning, refused},
-	Drained:     {StillDrained},
-	Unreachable: {SharedAddress, refused},
-	Returning:   {SharedAddress, refused},
-	Suspect:     {Paused, Overloaded, SharedAddress, Unreachable, PacketLoss, refused},
-	ViewsDiffer: {Quarantine, SmallMTU, Returning, Unreachable, Suspect, SharedAddress, refused},
-	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning, Quarantine, Excluded, PacketLoss, refused},
-
-	// Members that are too old miss those that refuse them.
-	quorumForming:       {MemberTooOld},
-	quorumLost:          {MemberTooOld},
-	quorumDegraded:      {MemberTooOld},
-	quorumFewCandidates: {MemberTooOld},
-	stateDiffers:        {MemberTooOld},
-	stateNotLoaded:      {MemberTooOld},
-}
-
-// rootCauses are the reasons why a node loses contact with others, or its vote, from which many other findings follow.
-var rootCauses = []string{
-	Certificate, NotJoined, Alone, refused, Excluded, Quarantine, CutOff, Split, Unreachable, SharedAddress, quorumDisk, MemberTooOld,
-}
-
-// rank orders findings: root causes, then the findings of libraries, then the other Kinds.
-func (f Finding) rank() int {
-	i := slices.Index(rootCauses, f.cause())
-	if i >= 0 {
-		return i
-	}
-	return len(rootCauses) + 1 + slices.Index(Kinds, f.Kind)
-}
-
-// The packages quorum and clusterstate report these kinds.
-const (
-	quorumDisk          = "quorum_disk"
-	quorumForming       = "quorum_forming"
-	quorumLost          = "quorum_lost"
-	quorumDegraded      = "quorum_degraded"
-	quorumFewCandidates = "quorum_few_candidates"
-	stateDiffers        = "clusterstate-differs"
-	stateNotLoaded      = "clusterstate-not-loaded"
-)
-
-// blameCertificate replaces the advice to go on without the other members, which probably run.
-func (l findings) blameCertificate() {
-	for i, f := range l {
-		switch f.Kind {
-		case ViewNotCurrent, quorumForming, quorumLost:
-			l[i].Remedy = "renew the expired certificate first: the other members refuse this node until then"
-		}
-	}
-}
-
-// isExplainedByTwin reports whether a symptom of a member follows from the finding that another member has its address.
-// That finding does not say that the member is dead, so a death is never explained.
-func (l findings) isExplainedByTwin(kind, id string) bool {
-	if kind == Dead || kind != PacketLoss && !slices.Contains(causes[kind], SharedAddress) {
-		return false
-	}
-	return slices.ContainsFunc(l, func(f Finding) bool {
-		return f.Kind == SharedAddress && strings.HasPrefix(f.Problem, sameAddressAs(id))
-	})
-}
-
-// tidy removes the symptoms that other findings explain, joins equal findings, and sorts them.
-func (l findings) tidy() []Finding {
-	// Two members with one address get each other's datagrams, so links seem to fail on all nodes.
-	if slices.ContainsFunc(l, func(f Finding) bool { return f.Kind == SharedAddress && strings.HasPrefix(f.Problem, twinsPrefix) }) {
-		l = slices.DeleteFunc(l, func(f Finding) bool { return f.Kind == NoAnswer || f.Kind == PacketLoss })
-	}
-	has := make(map[[2]string]bool)
-	for _, f := range l {
-		for _, id := range f.Nodes {
-			has[[2]string{f.cause(), id}] = true
-		}
-	}
-	nodes := make(map[[3]string][]string)
-	isRefused := make(map[string]bool)
-	for _, f := range l {
-		for _, id := range f.Nodes {
-			if f.cause() == refused {
-				if isRefused[id] { // each member words the reason in its own way
-					continue
-				}
-				isRefused[id] = true
-			}
-			isExplained := slices.ContainsFunc(causes[f.Kind], func(cause string) bool { return has[[2]string{cause, id}] })
-			if !isExplained && !l.isExplainedByTwin(f.Kind, id) {
-				text := [3]string{f.Kind, f.Problem, f.Remedy}
-				nodes[text] = append(nodes[text], id)
-			}
-		}
-	}
-	result := []Finding{}
-	for text, ids := range nodes {
-		slices.Sort(ids)
-		result = append(result, Finding{text[0], slices.Compact(ids), text[1], text[2]})
-	}
-	slices.SortFunc(result, func(a, b Finding) int {
-		return cmp.Or(a.rank()-b.rank(), slices.Compare(a.Nodes, b.Nodes), cmp.Compare(a.Problem, b.Problem))
-	})
-	return result
 }

@@ -18,6 +18,7 @@ func (f *Facts) findLackedMembers(l *findings) {
 			remedy += "; the setting start_alone_after limits this wait"
 			remedy += "; only if they are down, continue without them by running on that node: " + JoinCommand(f.Advertised)
 		}
-		l.add(ViewNotCurrent, effect+", because it lacks "+List(f.Lacked), remedy, f.View.Self)
+		found := finding(ViewNotCurrent, effect+", because it lacks "+List(f.Lacked), remedy, f.View.Self)
+		*l = append(*l, found.about(OfCluster, nil, f.Lacked))
 	}
 }

@@ -18,8 +18,8 @@ const maxAuthorities = 8
 
 func isAuthority(key transport.Key) bool { return key.Use == transport.KeyCertifies }
 
-// reportKeys adds the keys of a node to its report. It returns the authorities, which get the room that remains at the end.
-func reportKeys(r *hearsayv1.Report, keys []transport.Key) (authorities []hearsayv1.ReportKey) {
+// reportKeys adds the keys of a node to its report.
+func reportKeys(r *hearsayv1.Report, keys []transport.Key) {
 	var fingerprints []string
 	for _, key := range keys {
 		k := hearsayv1.ReportKey{Network: key.Network, Fingerprint: key.Fingerprint, Use: string(key.Use), Authority: text(key.Authority)}
@@ -27,7 +27,7 @@ func reportKeys(r *hearsayv1.Report, keys []transport.Key) (authorities []hearsa
 			k.ExpiresAt = key.ExpiresAt.Unix()
 		}
 		if isAuthority(key) {
-			authorities, fingerprints = append(authorities, k), append(fingerprints, key.Fingerprint)
+			r.Authorities, fingerprints = append(r.Authorities, k), append(fingerprints, key.Fingerprint)
 		} else {
 			r.Keys = append(r.Keys, k)
 		}
@@ -40,13 +40,5 @@ func reportKeys(r *hearsayv1.Report, keys []transport.Key) (authorities []hearsa
 	if len(fingerprints) > 0 {
 		r.Settings[settingAuthorities] = list
 	}
-	return authorities
-}
-
-// reportAuthorities adds the first authorities that fit a report.
-func reportAuthorities(r *hearsayv1.Report, authorities []hearsayv1.ReportKey, maxBytes int) {
-	r.Authorities = authorities[:min(len(authorities), maxAuthorities)]
-	for len(r.Authorities) > 0 && r.Size() > maxBytes {
-		r.Authorities = r.Authorities[:len(r.Authorities)-1]
-	}
+	r.Authorities = r.Authorities[:min(len(r.Authorities), maxAuthorities)]
 }

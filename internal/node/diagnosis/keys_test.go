@@ -18,7 +18,7 @@ func TestManyAuthoritiesFitReportAndAreCompared(t *testing.T) {
 			f.Keys = append(f.Keys, transport.Key{Fingerprint: fmt.Sprintf("%08x", i), Use: transport.KeyCertifies, Authority: "an authority with a long name"})
 		}
 		f.Keys[149].Fingerprint = last
-		r, encoded := new(hearsayv1.Report), Report(f, nil, maxBytes)
+		r, encoded := new(hearsayv1.Report), firstAnswer(f, nil, maxBytes)
 		if err := r.Unmarshal(encoded); err != nil || len(encoded) > maxBytes || r.IsCut || len(r.Keys) > 0 || len(r.Authorities) == 0 {
 			t.Fatalf("%d bytes, %v: %+v", len(encoded), err, r)
 		}

@@ -37,7 +37,7 @@ func (f *Facts) findInLinks(l *findings) {
 }
 
 // findFallbackRoutes names the members that a node reaches only over its second transport. The finding is the node's own, so that
-// its report stays small if that is true of all members.
+// there is only one if that is true of all members.
 func (f *Facts) findFallbackRoutes(l *findings) {
 	members := make(map[[2]string][]string)
 	for _, route := range f.Fallbacks {
@@ -52,8 +52,9 @@ func (f *Facts) findFallbackRoutes(l *findings) {
 
 // noAnswer returns the finding for a live member that another one does not reach.
 func noAnswer(id, asker string) Finding {
-	return Finding{NoAnswer, []string{id}, "does not answer " + asker + ", but other members do not suspect it",
-		"check the firewalls between both hosts, in both directions; for a quarantine or a deny list, run there: hearsay doctor"}
+	found := finding(NoAnswer, "does not answer "+asker+", but other members do not suspect it",
+		"check the firewalls between both hosts, in both directions; for a quarantine or a deny list, run there: hearsay doctor", id)
+	return found.about(OfMember, nil, []string{id, asker})
 }
 
 // excludes returns a network whose filter excludes another member, unless a second network permits it.
@@ -72,21 +73,22 @@ func (f *Facts) excludes(m membership.Member) (network string) {
 	return network
 }
 
-// twinsPrefix begins the problem of two running members with one address. Peers compare it, so it must not change.
+// twinsPrefix begins the problem of two running members with one address. Release 0.6 compares it.
 const twinsPrefix = "both advertise the address "
 
 // completeSharedAddresses adds the other running members at an address that one has reported as shared. A report names
 // only its sender, which this node may show as dead at that moment.
 func (f *Facts) completeSharedAddresses(l *findings, reports map[string]*hearsayv1.Report) {
 	for _, found := range slices.Clone(*l) {
-		if found.Kind != SharedAddress {
+		if found.Case != caseTwins {
 			continue
 		}
-		isShared := func(e membership.Endpoint) bool { return found.Problem == twinsPrefix+e.Address.String() }
+		twin, _ := f.View.Get(found.Nodes[0])
+		isShared := func(e membership.Endpoint) bool { return slices.Contains(twin.Endpoints, e) }
 		for _, m := range f.known() {
 			runs := m.Status.Live() && m.Status != membership.StatusLeaving || slices.Contains(f.Returning, m.ID) || reports[m.ID] != nil
 			if runs && slices.ContainsFunc(m.Endpoints, isShared) {
-				l.add(found.Kind, found.Problem, found.Remedy, m.ID)
+				*l = append(*l, found.Of(m.ID))
 			}
 		}
 	}
@@ -103,8 +105,9 @@ func (f *Facts) findSharedAddresses(l *findings) {
 		}
 		for _, e := range m.Endpoints {
 			if other, isTaken := first[e]; isTaken && other != m.ID {
-				l.add(SharedAddress, twinsPrefix+e.Address.String(),
+				found := finding(SharedAddress, twinsPrefix+e.Address.String(),
 					"give one of the hosts another address, or set advertise; if one has just replaced the other, wait a few seconds", other, m.ID)
+				*l = append(*l, found.in(caseTwins))
 				break
 			}
 			first[e] = m.ID
@@ -112,8 +115,7 @@ func (f *Facts) findSharedAddresses(l *findings) {
 	}
 }
 
-// refusedPrefix begins the problem of a member that others refuse. That explains its other findings, which the same kind
-// does not for the node that refuses. Peers compare it, so it must not change.
+// refusedPrefix begins the problem of a member that others refuse. Release 0.6 compares it.
 const refusedPrefix = "its messages are refused: "
 
 // findRefused adds a problem with peers. It names the members among them, and the addresses of the others.
@@ -123,12 +125,23 @@ func (f *Facts) findRefused(l *findings, p transport.Problem) {
 		for _, m := range f.known() {
 			if isAtOneOf(m, strangers) {
 				strangers = slices.DeleteFunc(strangers, func(a netip.AddrPort) bool { return isAtOneOf(m, []netip.AddrPort{a}) })
-				l.add(PeerRefused, refusedPrefix+p.PeerText, p.Remedy, m.ID)
+				f.addRefused(l, p, m)
 			}
 		}
 	}
 	if len(strangers) > 0 || len(p.Peers) == 0 {
 		l.add(PeerRefused, withPeers(p.Text, strangers), p.Remedy, f.View.Self)
+	}
+}
+
+// addRefused adds a member whose messages a transport has refused lately.
+func (f *Facts) addRefused(l *findings, p transport.Problem, m membership.Member) {
+	found := finding(PeerRefused, refusedPrefix+p.PeerText, p.Remedy, m.ID).in(caseRefused)
+	switch {
+	case f.IsCutOff: // it refuses all, so it is the odd one
+		*l = append(*l, found.about(OfMember, nil, []string{f.View.Self}))
+	case m.Status != membership.StatusUp || slices.Contains(f.Blocked, m.ID): // else it gets through again
+		*l = append(*l, found)
 	}
 }
 
@@ -145,7 +158,8 @@ func withPeers(text string, peers []netip.AddrPort) string {
 
 // cutOff returns the finding for a node that no member answers.
 func (f *Facts) cutOff() Finding {
-	remedy := f.afterSwitch(f.duringRotation("check the link, address and firewall of this host; if they are fine, check " + List(f.others())))
+	remedy := f.afterSwitch(f.duringRotation("check the link, address and firewall of this host; if they are fine, check " + List(f.others()) +
+		"; if those are gone for good, hearsay status on this host has the steps"))
 	for _, p := range f.Problems {
 		isRefusal := p.Kind == transport.ProblemPeer || p.Kind == transport.ProblemRevoked
 		if isRefusal && slices.ContainsFunc(f.known(), func(m membership.Member) bool { return isAtOneOf(m, p.Peers) }) {
@@ -153,20 +167,28 @@ func (f *Facts) cutOff() Finding {
 		}
 	}
 	problem := "gets no answer from any member, so its view of them is unreliable" + f.sourceHints()
-	return Finding{CutOff, []string{f.View.Self}, problem, remedy}
+	return finding(CutOff, problem, remedy, f.View.Self)
 }
 
-// duringRotation puts the keys before a remedy for the network, if the node has several. Nodes do not answer datagrams with
-// an unknown key, so to the sender a key that it uses too early looks like a firewall.
-func (f *Facts) duringRotation(remedy string) string {
+// newKey returns the key with which a node encrypts if it has several, as during a rotation, or else "". Nodes do not answer datagrams
+// with an unknown key, so to the sender a key that it uses too early looks like a firewall.
+func (f *Facts) newKey() string {
 	at := func(use transport.KeyUse) int {
 		return slices.IndexFunc(f.Keys, func(k transport.Key) bool { return k.Use == use })
 	}
 	if at(transport.KeyDecrypts) < 0 || at(transport.KeyEncrypts) < 0 {
+		return ""
+	}
+	return f.Keys[at(transport.KeyEncrypts)].Fingerprint
+}
+
+// duringRotation puts the keys before a remedy for the network, if the node has several.
+func (f *Facts) duringRotation(remedy string) string {
+	if f.newKey() == "" {
 		return remedy
 	}
 	return fmt.Sprintf("a key rotation is in progress, and %s encrypts with the key %s: copy its key file to each host that lacks this key; otherwise: %s",
-		f.View.Self, f.Keys[at(transport.KeyEncrypts)].Fingerprint, remedy)
+		f.View.Self, f.newKey(), remedy)
 }
 
 // mtuRemedy returns what helps on a path that loses large datagrams to a member.

@@ -29,6 +29,8 @@ type Facts struct {
 	IsFirst bool
 	// LastPeers are the members of the last run, if the node has never seen another member in this one.
 	LastPeers []netip.AddrPort
+	// Awaited has the other members of the last run, if the node has left that one in order.
+	Awaited []string
 	// Unreachable is nil if other members reach the node.
 	Unreachable *Address
 	Delays      Delays
@@ -54,43 +56,39 @@ type Address struct {
 	SharedWith string
 }
 
-// sameAddressAs begins the problem of a member at whose address the member id answers. Peers compare it, so it must not
-// change.
-func sameAddressAs(id string) string { return "has the same address as " + id + ", " }
-
 // Finding returns the finding for the node with this address.
 func (a Address) Finding(id string) Finding {
 	advertised := endpointList(a.Advertised)
 	problem := "runs, but other members do not reach it at " + advertised
+	remedy := "open its UDP port for incoming packets, in the firewall and in any NAT, or set advertise to another address"
 	sameHost := slices.IndexFunc(a.Advertised, func(e membership.Endpoint) bool { return e.Address.Addr() == a.Observed.Addr() })
 	switch {
 	case a.SharedWith != "":
-		return Finding{SharedAddress, []string{id}, sameAddressAs(a.SharedWith) + advertised,
-			"give one of the hosts another address, or set advertise; only if " + a.SharedWith + " has replaced it: " + forget([]string{id})}
+		found := finding(SharedAddress, "has the same address as "+a.SharedWith+", "+advertised, // release 0.6 compares this text
+			"give one of the hosts another address, or set advertise; only if "+a.SharedWith+" has replaced it: "+forget([]string{id}), id)
+		return found.about(OfMember, nil, []string{id, a.SharedWith})
 	case len(a.Advertised) > 0 && a.Advertised[0].Network == "tcp":
 		// Each member sees another port, and behind a sidecar only that.
 		if ip := a.Observed.Addr(); ip.IsValid() && !ip.IsLoopback() && sameHost < 0 {
 			problem += ", and its connections come from " + ip.String()
 		}
-		return Finding{Unreachable, []string{id}, problem,
-			"set advertise there to an address that they can reach, and open its TCP port; behind a proxy or NAT, advertise the address that forwards to tcp.listen"}
-	case !a.Observed.IsValid(), isAtOneOf(membership.Member{Endpoints: a.Advertised}, []netip.AddrPort{a.Observed}):
+		remedy = "set advertise there to an address that they can reach, and open its TCP port; behind a proxy or NAT, advertise the address that forwards to tcp.listen"
+	case !a.Observed.IsValid(), isAtOneOf(membership.Member{Endpoints: a.Advertised}, []netip.AddrPort{a.Observed}): // the address is right
 	case sameHost >= 0:
-		return Finding{Unreachable, []string{id}, fmt.Sprintf("%s, and see it at %v", problem, a.Observed),
-			fmt.Sprintf("forward the UDP port %d in its NAT; if it already is, stale conntrack entries point to a previous container, "+
-				"so run as root on its host: conntrack -D -p udp --orig-port-dst %[1]d", a.Advertised[sameHost].Address.Port())}
+		problem += ", and see it at " + a.Observed.String()
+		remedy = fmt.Sprintf("forward the UDP port %d in its NAT; if it already is, stale conntrack entries point to a previous container, "+
+			"so run as root on its host: conntrack -D -p udp --orig-port-dst %[1]d", a.Advertised[sameHost].Address.Port())
 	default:
-		return Finding{Unreachable, []string{id}, fmt.Sprintf("%s, and see it at %v", problem, a.Observed),
-			"set advertise there to an address that they can reach; behind NAT, forward its UDP port too"}
+		problem += ", and see it at " + a.Observed.String()
+		remedy = "set advertise there to an address that they can reach; behind NAT, forward its UDP port too"
 	}
-	return Finding{Unreachable, []string{id}, problem,
-		"open its UDP port for incoming packets, in the firewall and in any NAT, or set advertise to another address"}
+	return finding(Unreachable, problem, remedy, id)
 }
 
 // OfSchema returns the finding for a node that cannot read a field of some members.
 func OfSchema(id, difference string, members []string) Finding {
-	return Finding{SchemaDiffers, []string{id}, "ignores values in the member state of " + List(members) + ", whose schema has " + difference,
-		"finish the upgrade or roll it back; to change a field safely, give it a new number"}
+	return finding(SchemaDiffers, "ignores values in the member state of "+List(members)+", whose schema has "+difference,
+		"finish the upgrade or roll it back; to change a field safely, give it a new number", id)
 }
 
 // UnsavedQuarantine ends the problem of a finding about a quarantine that is not on the disk.
@@ -138,11 +136,12 @@ func Find(f Facts) []Finding {
 		} else if q.Prefix.IsValid() {
 			flag = "-prefix " + q.Prefix.String()
 		}
-		problem := fmt.Sprintf("has %v in quarantine until %s, and does not show it", q.QuarantineTarget, timeText(q.Until))
+		found := finding(Quarantine, fmt.Sprintf("has %v in quarantine until %s, and does not show it", q.QuarantineTarget, timeText(q.Until)),
+			"to lift it, run on that node: hearsay release "+flag, self)
 		if f.HasUnsavedQuarantines {
-			problem += "; " + UnsavedQuarantine
+			found.Problem, found.Case = found.Problem+"; "+UnsavedQuarantine, CaseUnsaved
 		}
-		l.add(Quarantine, problem, "to lift it, run on that node: hearsay release "+flag, self)
+		l = append(l, found)
 	}
 	if f.StateFileError != nil {
 		l.add(StateFile, "cannot write its state file: "+f.StateFileError.Error(),
@@ -153,9 +152,6 @@ func Find(f Facts) []Finding {
 			found.Nodes = []string{self}
 		}
 		l = append(l, found)
-	}
-	if hasExpired {
-		l.blameCertificate()
 	}
 	return l.tidy()
 }
@@ -201,7 +197,11 @@ func (f *Facts) findInTransports(l *findings) (hasExpired bool) {
 		case transport.ProblemReload:
 			l.add(ReloadFailed, text, p.Remedy, self)
 		case transport.ProblemExpiry:
-			l.add(Certificate, text, p.Remedy, self)
+			found := finding(Certificate, text, p.Remedy, self)
+			if hasExpired {
+				found.Case = caseExpired
+			}
+			*l = append(*l, found)
 		case transport.ProblemResources:
 			l.add(Overloaded, p.Text, p.Remedy, self)
 		case transport.ProblemUnreachable:
@@ -241,8 +241,9 @@ func (f *Facts) findInMembers(l *findings) {
 			*l = append(*l, stranded(m, networks[0]))
 		case isRunning, m.Evidence == membership.EvidenceOtherNode && f.View.SharesAddress(m) != "":
 			found := Address{m.Endpoints, source, f.View.SharesAddress(m)}.Finding(m.ID)
-			if found.Kind == Unreachable && isAtOneOf(m, []netip.AddrPort{source}) {
-				found.Remedy = f.duringRotation(found.Remedy)
+			if found.Kind == Unreachable && isAtOneOf(m, []netip.AddrPort{source}) && f.newKey() != "" {
+				found.Problem = "probably lacks the key " + f.newKey() + ": it runs, but does not answer messages with that key"
+				found.Remedy = "copy the key file with that key to its host; otherwise: " + found.Remedy
 			}
 			*l = append(*l, found)
 		case m.Evidence == membership.EvidenceClosedPort, m.Evidence == membership.EvidenceOtherNode:

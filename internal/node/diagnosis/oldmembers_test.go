@@ -21,9 +21,9 @@ func TestWhatOldMembersMissIsNoFurtherFinding(t *testing.T) {
 func TestVersionOfOldMembersIsNoFurtherFinding(t *testing.T) {
 	upgraded := healthy("a")
 	upgraded.Reported = []Finding{OfOldMembers([]string{"b", "c"})}
-	answers := []membership.Answer{{ID: "a", HasAnswered: true, Report: Report(upgraded, map[string]string{SettingVersion: "v2"}, 1000)}}
+	answers := []membership.Answer{{ID: "a", HasAnswered: true, Report: firstAnswer(upgraded, map[string]string{SettingVersion: "v2"}, 1000)}}
 	for _, id := range []string{"b", "c"} {
-		answers = append(answers, membership.Answer{ID: id, HasAnswered: true, Report: Report(healthy(id), map[string]string{SettingVersion: "v1"}, 1000)})
+		answers = append(answers, membership.Answer{ID: id, HasAnswered: true, Report: firstAnswer(healthy(id), map[string]string{SettingVersion: "v1"}, 1000)})
 	}
 	if got := Combine(upgraded, answers, 0).Findings; len(got) != 1 || got[0].Kind != MemberTooOld {
 		t.Errorf("the findings are %v", got)

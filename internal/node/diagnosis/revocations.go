@@ -32,8 +32,6 @@ func revocationsOf(info transport.Info) string {
 	return strings.Join(slices.Compact(summaries), " and ")
 }
 
-const revokedProblem = refusedPrefix + "its certificate is revoked"
-
 // findRevoked names the members whose certificate is revoked. Once they are forgotten, their attempts to connect are no problem.
 func (f *Facts) findRevoked(l *findings, p transport.Problem) {
 	for _, m := range f.known() {
@@ -44,7 +42,7 @@ func (f *Facts) findRevoked(l *findings, p transport.Problem) {
 		if m.Status.Live() {
 			remedy = "it stays a member until all others have the revocation list: install it on each"
 		}
-		l.add(PeerRefused, revokedProblem, remedy, m.ID)
+		*l = append(*l, finding(PeerRefused, refusedPrefix+"its certificate is revoked", remedy, m.ID).in(caseRevoked))
 	}
 }
 
@@ -58,26 +56,26 @@ func (f *Facts) hasCertificateOf(id string) bool {
 	return false
 }
 
-// dropReadmitted removes the revoked hosts from a report that have a new certificate. Their reporter may not have seen that yet.
-// If this node has the same list and accepts a host, so will the reporter.
-func (f *Facts) dropReadmitted(r *hearsayv1.Report) {
+// withoutReadmitted returns the findings of a report, except for the revoked hosts that have a new certificate. Their reporter may
+// not have seen that yet. If this node has the same list and accepts a host, so will the reporter.
+func (f *Facts) withoutReadmitted(r *hearsayv1.Report) (kept []Finding) {
 	mayBeRevoked := slices.ContainsFunc(f.Problems, func(p transport.Problem) bool { return p.Kind == transport.ProblemExpiry })
-	if r.Settings[settingRevocations] != revocationsOf(f.Transport) {
-		return
-	}
-	r.Findings = slices.DeleteFunc(r.Findings, func(found hearsayv1.ReportFinding) bool {
-		if found.Node == f.View.Self && mayBeRevoked {
-			return false
+	hasSameList := r.Settings[settingRevocations] == revocationsOf(f.Transport)
+	for _, reported := range r.Findings {
+		found := findingOf(reported)
+		isAccepted := f.hasCertificateOf(reported.Node) && !(reported.Node == f.View.Self && mayBeRevoked)
+		if found.Case != caseRevoked || !hasSameList || !isAccepted {
+			kept = append(kept, found)
 		}
-		return found.Problem == revokedProblem && f.hasCertificateOf(found.Node)
-	})
+	}
+	return kept
 }
 
 // dropForgottenRevoked removes the revoked hosts that other members still report just after this node has forgotten them.
 func (f *Facts) dropForgottenRevoked(l *findings) {
 	others := f.others()
 	*l = slices.DeleteFunc(*l, func(found Finding) bool {
-		if found.Problem != revokedProblem || len(found.Nodes) != 1 {
+		if found.Case != caseRevoked || len(found.Nodes) != 1 {
 			return false
 		}
 		id := found.Nodes[0]

@@ -27,10 +27,10 @@ func TestReadmittedHostIsNotCalledRevoked(t *testing.T) {
 		f.Transport = transport.Info{Networks: []string{"quic"}, Revocations: test.list, Keys: keys}
 		report := hearsayv1.Report{
 			Settings: map[string]string{settingRevocations: "[1 revoked]"},
-			Findings: []hearsayv1.ReportFinding{{Kind: PeerRefused, Node: "a", Problem: revokedProblem}},
+			Findings: []hearsayv1.ReportFinding{{Kind: PeerRefused, Node: "a", Problem: refusedPrefix + "its certificate is revoked"}},
 		}
 		d := Combine(f, []membership.Answer{{ID: "b", HasAnswered: true, Report: report.AppendTo(nil)}}, 0)
-		if got := fmt.Sprint(d.Findings); strings.Contains(got, revokedProblem) != test.isRevoked {
+		if got := fmt.Sprint(d.Findings); strings.Contains(got, "is revoked") != test.isRevoked {
 			t.Errorf("%+v: %s", test, got)
 		}
 	}

@@ -25,7 +25,13 @@ func (f *Facts) findWhyNotJoined(l *findings) {
 		return
 	}
 	problem, remedy := f.whyNoSeed()
-	if f.Advertised.IsValid() && f.SeedError == nil && !f.isConfinedToHost() {
+	switch {
+	case f.SeedError != nil || f.isConfinedToHost(): // the cause is known
+	case len(f.Awaited) > 0: // as after a stop of all
+		problem = "it waits for one of the members of its last run (" + List(f.Awaited) + "), and " + problem
+		remedy = "start them; if they are running, run hearsay doctor there; " +
+			"if they are gone for good, start this node alone, with the steps in docs/operate/bootstrap.md"
+	case f.Advertised.IsValid():
 		remedy += "; only if no other node is running, bootstrap the cluster on that node: " + JoinCommand(f.Advertised)
 	}
 	l.add(NotJoined, "has not joined: "+problem, remedy, f.View.Self)
@@ -51,8 +57,8 @@ func (f *Facts) whyNoSeed() (problem, remedy string) {
 		return fmt.Sprintf("it listens on %v, so it cannot reach the seeds on other hosts at %s", f.Transport.LocalAddr, addressList(f.Seeds)), remedy
 	}
 	problem = "no seed has answered"
-	if len(f.Seeds) > 0 {
-		problem += " at " + addressList(f.Seeds)
+	if others := slices.DeleteFunc(slices.Clone(f.Seeds), func(a netip.AddrPort) bool { return a == f.Advertised }); len(others) > 0 {
+		problem += " at " + addressList(others)
 	}
 	// A seed with only TCP sees nothing of a node with UDP or QUIC, and the reverse.
 	networks := cmp.Or(strings.Join(f.Transport.Networks, " or "), "of this node")

@@ -61,8 +61,9 @@ func (f *Facts) findUnavailableServices(l *findings) {
 		byMembers[members] = append(byMembers[members], name)
 	}
 	for _, names := range byMembers { // tidy sorts them
-		l.add(ServiceUnavailable, "no available member offers "+serviceNames(names),
-			`start or repair one of these members; "hearsay status" there shows the cause`, lacking[names[0]]...)
+		found := finding(ServiceUnavailable, "no available member offers "+serviceNames(names),
+			`start or repair one of these members; "hearsay status" there shows the cause`, slices.Sorted(slices.Values(lacking[names[0]]))...)
+		*l = append(*l, found.about(OfService, names, found.Nodes))
 	}
 	f.findDrains(l, lacking)
 }

@@ -63,9 +63,9 @@ func (f *Facts) liveNetworks() (networks []string) {
 
 // stranded returns the finding for a dead member that no live one can probe. network is one of theirs.
 func stranded(m membership.Member, network string) Finding {
-	return Finding{Dead, []string{m.ID},
-		"dead, but it may be running: it has only " + strings.Join(appendNetworks(nil, m), " and ") + ", and shares no transport with any live member",
-		addTransport(network) + "; only if it is permanently gone: " + forget([]string{m.ID})}
+	return finding(Dead,
+		"dead, but it may be running: it has only "+strings.Join(appendNetworks(nil, m), " and ")+", and shares no transport with any live member",
+		addTransport(network)+"; only if it is permanently gone: "+forget([]string{m.ID}), m.ID)
 }
 
 // notAsked returns the finding for a live member to which a node has sent no question.
@@ -74,7 +74,7 @@ func (f *Facts) notAsked(m membership.Member) Finding {
 	if lacksAll(m, f.Transport.Networks...) {
 		problem = "was not asked: it has only " + strings.Join(appendNetworks(nil, m), " and ") + ", and shares no transport with " + f.View.Self
 	}
-	return Finding{Incomplete, []string{m.ID}, problem, "run hearsay doctor there"}
+	return finding(Incomplete, problem, "run hearsay doctor there", m.ID)
 }
 
 // afterSwitch puts the transports before a remedy for the network, if the node shares none with some member.

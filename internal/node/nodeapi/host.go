@@ -30,6 +30,8 @@ type Host interface {
 	// AddPart keeps the node from becoming ready while need returns a Need, until remove is called. need must not wait, and can be
 	// called concurrently. A node that has been ready stays so.
 	AddPart(need func() Need) (remove func())
+	// IsStopping reports whether a Drain or a Leave is in progress.
+	IsStopping() bool
 	// TrackSuccessors notes, whenever a stop begins, the members for which canTakeOver is true. It must not wait for the network, nor
 	// take a mutex that the caller of Successors.Lost holds.
 	TrackSuccessors(canTakeOver func(membership.Member) bool) Successors
@@ -102,6 +104,7 @@ func (noHost) AddPart(func() Need) (remove func())                     { return 
 func (noHost) TrackSuccessors(func(membership.Member) bool) Successors { return noSuccessors{} }
 func (noHost) AwaitedNewcomers(context.Context) []membership.Member    { return nil }
 func (noHost) ReturnPatience() time.Duration                           { return 0 }
+func (noHost) IsStopping() bool                                        { return false }
 func (noHost) IsLone() bool                                            { return false }
 func (noHost) AwaitsQuorum() bool                                      { return false }
 func (noHost) SetKeepsState(bool)                                      {}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"math"
 	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/basics/release"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -26,11 +26,12 @@ type examination struct {
 	// hasLoggedLack: the log says that the view lacks members. Otherwise the node looks for that again at lackDueAt.
 	hasLoggedLack bool
 	lackDueAt     membership.Instant
-	// answer is the last report for another node, which is used until answerUntil.
-	answer      []byte
-	answerUntil membership.Instant
-	// checkup runs, and isDone is closed at its end.
+	// report is the last one for another node, which is used until reportUntil.
+	report      *diagnosis.Report
+	reportUntil membership.Instant
+	// checkup runs, and isDone is closed at its end. asksAll is false if it has further questions.
 	checkup   *membership.Checkup
+	asksAll   bool
 	startedAt membership.Instant
 	isDone    chan struct{}
 }
@@ -38,41 +39,99 @@ type examination struct {
 // ProbeInterval returns the period of the protocol.
 func (m *Machine) ProbeInterval() time.Duration { return m.examination.period }
 
-// runCheckup starts a checkup or joins the one that runs, and waits for its end.
-func (m *Machine) runCheckup(ctx context.Context) (examination, error) {
-	var started examination
-	err := m.driver.Do(context.Background(), func(now membership.Instant) error {
-		if x := &m.examination; x.checkup == nil {
-			x.checkup, x.startedAt, x.isDone = m.Coordinator.StartCheckup(now), now, make(chan struct{})
+// runCheckup puts questions to some members, or asks all for their reports if there are none. It waits for the end. One checkup runs
+// at a time, and the callers without questions share theirs.
+func (m *Machine) runCheckup(ctx context.Context, questions ...membership.Question) (examination, error) {
+	for {
+		var running examination
+		isOwn := false
+		err := m.driver.Do(context.Background(), func(now membership.Instant) error {
+			x := &m.examination
+			isOwn = x.checkup == nil || x.asksAll && len(questions) == 0
+			if x.checkup == nil {
+				m.startCheckup(now, questions)
+			}
+			running = *x
+			return nil
+		})
+		if err == nil {
+			err = m.wait(ctx, "not all members have answered yet", running.isDone)
 		}
-		started = m.examination
-		return nil
-	})
-	if err == nil {
-		err = m.wait(ctx, "not all members have answered yet", started.isDone)
+		if isOwn || err != nil {
+			return running, err
+		}
 	}
-	return started, err
 }
+
+func (m *Machine) startCheckup(now membership.Instant, questions []membership.Question) {
+	x := &m.examination
+	x.asksAll, x.startedAt, x.isDone = len(questions) == 0, now, make(chan struct{})
+	if x.asksAll {
+		x.checkup = m.Coordinator.StartCheckup(now)
+	} else {
+		x.checkup = private.Of(m.Coordinator).StartQuestions(now, questions)
+	}
+}
+
+// confirmPeriods is how long Diagnose asks again about a fault that may be over. It is enough for an election and a new lease.
+const confirmPeriods = 10
 
 // Diagnose is that of hearsay.Node.
 func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
-	started, err := m.runCheckup(ctx)
-	if err != nil {
-		return diagnosis.Diagnosis{}, err
-	}
-	answers := slices.Clone(started.checkup.Answers)
-	var facts diagnosis.Facts
-	var took time.Duration
-	if err := m.driver.Do(context.Background(), func(now membership.Instant) error {
-		facts, took = m.Facts(now), now.Sub(started.startedAt)
-		if !m.cfg.Observer {
-			answers = append(answers, membership.Answer{ID: m.cfg.ID, Report: diagnosis.Report(facts, m.sharedSettings(), math.MaxInt)})
+	period, until := m.ProbeInterval(), m.driver.Deadline(ctx)
+	for {
+		r, err := m.diagnoseOnce(ctx)
+		if err != nil {
+			return diagnosis.Diagnosis{}, err
 		}
+		until = min(until, r.startedAt.Add(confirmPeriods*period))
+		hasTime := r.endedAt.Add(2*period+r.endedAt.Sub(r.startedAt)) <= until // for the pause and another round, with a margin
+		if r.isFinal || !hasTime {
+			return r.Diagnosis, nil
+		}
+		pause, cancel := m.scheduler.WithTimeout(ctx, period)
+		_ = m.driver.WaitSignal(pause, nil) // the next round fails if ctx or the node has ended
+		cancel()
+	}
+}
+
+// round is the result of asking all members once.
+type round struct {
+	diagnosis.Diagnosis
+	// isFinal is false if a report is not whole, or a finding may be over.
+	isFinal            bool
+	startedAt, endedAt membership.Instant
+}
+
+func (m *Machine) diagnoseOnce(ctx context.Context) (round, error) {
+	first, err := m.runCheckup(ctx)
+	if err != nil {
+		return round{}, err
+	}
+	r, answers := round{startedAt: first.startedAt}, slices.Clone(first.checkup.Answers)
+	areReportsWhole := diagnosis.FetchWhole(answers, func(questions []membership.Question) []membership.Answer {
+		var further examination
+		if further, err = m.runCheckup(ctx, questions...); err != nil {
+			return nil
+		}
+		return further.checkup.Answers
+	})
+	if err != nil {
+		return round{}, err
+	}
+	var facts diagnosis.Facts
+	if err := m.driver.Do(context.Background(), func(now membership.Instant) error {
+		facts, r.endedAt = m.Facts(now), now
 		return nil
 	}); err != nil {
-		return diagnosis.Diagnosis{}, err
+		return round{}, err
 	}
-	return diagnosis.Combine(facts, answers, took), nil
+	if !m.cfg.Observer {
+		answers = append(answers, membership.Answer{ID: m.cfg.ID, Report: diagnosis.NewReport(facts, m.sharedSettings()).Whole()})
+	}
+	r.Diagnosis = diagnosis.Combine(facts, answers, r.endedAt.Sub(r.startedAt))
+	r.isFinal = areReportsWhole && !diagnosis.MayBeOver(r.Diagnosis, facts.View)
+	return r, nil
 }
 
 // beginExamination prepares a new node for questions.
@@ -80,11 +139,12 @@ func (m *Machine) beginExamination() {
 	condition := m.Coordinator.Condition(0)
 	x := &m.examination
 	x.period, x.tolerance, x.dueAt = condition.ProbeInterval, condition.PauseTolerance, membership.Never
-	m.Coordinator.AnswerCheckups(func(now membership.Instant, maxBytes int) []byte {
-		if now >= x.answerUntil { // so a flood of questions costs little
-			x.answer, x.answerUntil = diagnosis.Report(m.Facts(now), m.sharedSettings(), maxBytes), now.Add(x.period/10)
+	private.Of(m.Coordinator).AnswerQuestions(func(now membership.Instant, question []byte, maxBytes int) []byte {
+		isOutdated := now >= x.reportUntil && diagnosis.IsFirstQuestion(question) // so a flood of questions costs little
+		if x.report == nil || isOutdated {
+			x.report, x.reportUntil = diagnosis.NewReport(m.Facts(now), m.sharedSettings()), now.Add(x.period/10)
 		}
-		return x.answer
+		return x.report.Answer(question, maxBytes)
 	})
 }
 
@@ -150,6 +210,9 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 		if f.View.Freshness == membership.FreshnessPending { // else it has been told to go on without them
 			f.LastPeers = m.keeper.lastPeers
 		}
+	}
+	if f.IsJoining {
+		f.Awaited = m.keeper.file.awaited(m.cfg.ID)
 	}
 	lacksContact := f.IsJoining || f.IsFirst || f.IsCutOff
 	if lacksContact && m.Addresses != nil && !m.cfg.Observer {

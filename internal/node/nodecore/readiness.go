@@ -158,13 +158,18 @@ func (m *Machine) Ready() error {
 	return err
 }
 
+// IsStopping implements nodeapi.Host.
+func (m *Machine) IsStopping() bool {
+	return m.readiness.isDraining.Load() || m.readiness.isLeaving.Load()
+}
+
 // WhyNotReady is Ready for diagnosis. It does not latch, because the program may have more parts to start.
 func (m *Machine) WhyNotReady() error {
 	r := &m.readiness
 	switch {
 	case m.Err() != nil:
 		return m.Err()
-	case r.isDraining.Load(), r.isLeaving.Load():
+	case m.IsStopping():
 		return errShuttingDown
 	case r.wasReady.Load():
 		return nil

@@ -67,6 +67,14 @@ func (f StateFile) expected() (names []string) {
 	return names
 }
 
+// awaited returns the other members of the last run, unless the node's process has ended without a leave.
+func (f StateFile) awaited(id string) []string {
+	if len(f.Run.Outlivers) == 0 && !f.wasLast(id) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(f.expected()), func(other string) bool { return other == id })
+}
+
 func (f StateFile) peerCount() int {
 	if f.view != nil {
 		return peersIn(f.view)

@@ -43,17 +43,18 @@ func TestMapsSayWhatTheirNumbersCover(t *testing.T) {
 		return reportcalls.Report{Member: member, Library: "sharded/links", Gauges: gauges}
 	}
 	for _, c := range []struct {
-		name              string
-		copies            uint32
-		reports           []reportcalls.Report
-		keys              int
-		uncounted, faults []string
+		name      string
+		copies    uint32
+		reports   []reportcalls.Report
+		keys      int
+		uncounted []string
+		faults    []Fault
 	}{
 		{"whole", 2, []reportcalls.Report{report("a", 1, 0), report("b", 3, 0)}, 40, []string{}, nil},
-		{"lost replica", 3, []reportcalls.Report{report("a", 1, 1), report("b", 3, 2)}, 40, []string{}, []string{"3 of 4 shards short of a replica"}},
-		{"lost shard", 2, []reportcalls.Report{report("a", 1, 0), report("b", 2, 0)}, 30, []string{}, []string{"1 of 4 shards not served"}},
-		{"silent member", 2, []reportcalls.Report{report("a", 1, 1)}, 10, []string{"b"}, []string{"at least 1 of 4 shards short of a replica"}},
-		{"only silent members", 3, nil, 0, []string{"a", "b"}, []string{"members for only 2 of 3 replicas"}},
+		{"lost replica", 3, []reportcalls.Report{report("a", 1, 1), report("b", 3, 2)}, 40, []string{}, []Fault{{"shard_below_copies", "3 of 4 shards short of a replica"}}},
+		{"lost shard", 2, []reportcalls.Report{report("a", 1, 0), report("b", 2, 0)}, 30, []string{}, []Fault{{"shards_not_served", "1 of 4 shards not served"}}},
+		{"silent member", 2, []reportcalls.Report{report("a", 1, 1)}, 10, []string{"b"}, []Fault{{"shard_below_copies", "at least 1 of 4 shards short of a replica"}}},
+		{"only silent members", 3, nil, 0, []string{"a", "b"}, []Fault{{"shard_below_copies", "members for only 2 of 3 replicas"}}},
 	} {
 		versions := []typedmaps.Info{
 			{Name: "links", Shards: 4, Copies: c.copies, Members: []string{"a"}},

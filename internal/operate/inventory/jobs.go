@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -107,7 +106,7 @@ func timeOf(unixSeconds float64) time.Time {
 	return time.Unix(int64(unixSeconds), 0).UTC()
 }
 
-// with returns the job with the state and the error of a finding about it.
+// with returns the job with the state and the error of a finding about it. It only shortens a text that repeats the two.
 func (j Job) with(f hearsay.Finding) Job {
 	if state, isKnown := jobStates[f.Kind]; isKnown {
 		problem := strings.TrimPrefix(f.Problem, fmt.Sprintf("the job %q ", j.Name))
@@ -116,14 +115,13 @@ func (j Job) with(f hearsay.Finding) Job {
 	return j
 }
 
-// jobNamedBy returns the job that a finding is about. Only its text tells.
+// jobNamedBy returns the job that a finding is about.
 func jobNamedBy(f hearsay.Finding) (name string, isJob bool) {
-	quoted, err := strconv.QuotedPrefix(strings.TrimPrefix(f.Problem, "the job "))
-	if err != nil || jobStates[f.Kind] == "" || len(f.Nodes) == 0 {
+	names := f.WithSubject().Subject.Names
+	if jobStates[f.Kind] == "" || len(names) == 0 || len(f.Nodes) == 0 {
 		return "", false
 	}
-	name, err = strconv.Unquote(quoted)
-	return name, err == nil
+	return names[0], true
 }
 
 // Together these stay below a second, even in an outage. Operators need the status most then, and a probe that runs "hearsay status"

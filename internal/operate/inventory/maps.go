@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 )
 
@@ -29,9 +30,16 @@ type Map struct {
 	// Uncounted has those of Members that have sent no numbers.
 	Uncounted []string `json:"uncounted,omitempty"`
 	// Faults says what the numbers show, such as a lost replica. A finding may follow only if that lasts.
-	Faults []string `json:"faults,omitempty"`
+	Faults []Fault `json:"faults,omitempty"`
 	// Findings has the kinds of the findings about the map.
 	Findings []string `json:"findings,omitempty"`
+}
+
+// Fault is what the numbers of a map show.
+type Fault struct {
+	// Kind is that of a finding.
+	Kind string `json:"kind"`
+	Text string `json:"text"`
 }
 
 // Maps returns the maps by name. Without a catalog it returns placements instead, of which each needs only Name and Shards.
@@ -75,17 +83,17 @@ func (m *Map) count(survey reportcalls.Survey) {
 	m.Keys, m.CountedShards = sums["keys_served"], sums["shards_served"]
 	m.Uncounted = slices.DeleteFunc(slices.Clone(m.Members), func(id string) bool { return isCounted[id] })
 	if m.isCountedByAll() {
-		m.addFault(m.Shards-m.CountedShards, "not served")
+		m.addFault(diagnosis.ShardsNotServed, m.Shards-m.CountedShards, "not served")
 	}
-	m.addFault(sums["shards_waiting_for_data"], "waiting for lost data")
-	m.addFault(sums["shards_short_of_replicas"], "with too few replicas to accept writes")
-	m.addFault(sums["shards_below_copies"], "short of a replica")
+	m.addFault(diagnosis.ShardDataMissing, sums["shards_waiting_for_data"], "waiting for lost data")
+	m.addFault(diagnosis.ShardTooFew, sums["shards_short_of_replicas"], "with too few replicas to accept writes")
+	m.addFault(diagnosis.ShardBelowCopies, sums["shards_below_copies"], "short of a replica")
 	if len(m.Uncounted) > 0 && len(m.Members) < m.Copies {
-		m.Faults = append(m.Faults, fmt.Sprintf("members for only %d of %d replicas", len(m.Members), m.Copies))
+		m.Faults = append(m.Faults, Fault{diagnosis.ShardBelowCopies, fmt.Sprintf("members for only %d of %d replicas", len(m.Members), m.Copies)})
 	}
 }
 
-func (m *Map) addFault(shards int, condition string) {
+func (m *Map) addFault(kind string, shards int, condition string) {
 	if shards <= 0 {
 		return
 	}
@@ -93,14 +101,15 @@ func (m *Map) addFault(shards int, condition string) {
 	if !m.isCountedByAll() {
 		fault = "at least " + fault
 	}
-	m.Faults = append(m.Faults, fault)
+	m.Faults = append(m.Faults, Fault{kind, fault})
 }
 
 func (m *Map) isCountedByAll() bool { return len(m.Members) > 0 && len(m.Uncounted) == 0 }
 
 func (m *Map) addFindings(findings []hearsay.Finding) {
 	for _, f := range findings {
-		if strings.HasPrefix(f.Problem, m.library()+": ") && !slices.Contains(m.Findings, f.Kind) {
+		subject := f.WithSubject().Subject
+		if subject.Type == diagnosis.OfMap && slices.Contains(subject.Names, m.Name) && !slices.Contains(m.Findings, f.Kind) {
 			m.Findings = append(m.Findings, f.Kind)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // This file shows a job to operators, in the log, the findings and the metrics of the member that holds its lock.
@@ -26,6 +27,9 @@ func (j *job) report(next time.Time, findings ...hearsay.Finding) {
 	}
 	if !next.IsZero() {
 		gauges["next_run_timestamp_seconds"] = float64(next.Unix())
+	}
+	for i := range findings {
+		findings[i].Subject = diagnosis.Named(diagnosis.OfJob, j.name)
 	}
 	j.node.Report(Prefix+j.name, hearsay.Report{Findings: findings, Gauges: gauges})
 }

@@ -172,8 +172,9 @@ func (f *feed) recordFrame(sample frame.Sample) {
 }
 
 func (f *feed) recordOverview(sample frame.Sample) {
-	if next := f.inspector.overview(sample); !reflect.DeepEqual(next, f.latest.overview) {
-		f.latest.addChanges(next.changesSince(f.latest.overview, sample.At)...)
+	next, changes := f.inspector.overview(sample)
+	f.latest.addChanges(changes...)
+	if !reflect.DeepEqual(next, f.latest.overview) {
 		f.latest.overview = next
 	}
 }

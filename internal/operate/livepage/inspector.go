@@ -31,16 +31,18 @@ type inspector struct {
 	node      inventory.Node
 	diagnosis check[hearsay.Diagnosis]
 	facts     check[inventory.Facts]
+	history   history
 }
 
-// overview returns what is known at the time of a sample, which has one view. It starts the checks that are due, and does not wait.
-func (i *inspector) overview(sample frame.Sample) *overview {
+// overview returns what is known at the time of a sample, which has one view, and the changes since the last one. It starts the checks
+// that are due, and does not wait.
+func (i *inspector) overview(sample frame.Sample) (*overview, []frame.Change) {
 	situation := situationOf(sample)
 	diagnosis := i.diagnosis.read(situation, i.node.Diagnose)
 	facts := i.facts.read(situation, func(ctx context.Context) (inventory.Facts, error) {
 		return inventory.Gather(ctx, i.node, sample.Views[0]), nil
 	})
-	return overviewOf(sample, diagnosis, facts)
+	return overviewOf(sample, diagnosis, facts, &i.history)
 }
 
 // situationOf returns a text that changes with the live members, and with the problems that the node sees by itself.

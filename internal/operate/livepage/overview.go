@@ -3,7 +3,6 @@ package livepage
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -13,8 +12,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 )
 
-// This file answers "what is wrong, anywhere?" It diagnoses nothing: it joins the last diagnosis of the cluster with what the node
-// has seen since, and with the inventory, and says what these do not cover.
+// This file answers "what is wrong, anywhere?" It joins the last diagnosis of the cluster with what the node has seen since, with
+// the alerts (alerts.go) and with the findings that may still hold (history.go), and says what these do not cover.
 
 // overview is the event "overview" of the page. It is immutable.
 type overview struct {
@@ -23,9 +22,8 @@ type overview struct {
 	CheckedAt  time.Time `json:"checked_at,omitzero"`
 	IsChecking bool      `json:"checking,omitempty"`
 	// Examined is the number of members that have answered it.
-	Examined int               `json:"examined"`
-	Findings []hearsay.Finding `json:"findings,omitempty"`
-	Alerts   []alert           `json:"alerts,omitempty"`
+	Examined int    `json:"examined"`
+	Problems []card `json:"problems,omitempty"`
 	// Gaps says why a problem could be missing.
 	Gaps []string `json:"gaps,omitempty"`
 	// IsListed is false until the first inventory has arrived.
@@ -49,38 +47,41 @@ const (
 	verdictIncomplete verdict = "incomplete"
 )
 
-// The lists of the page that an alert or a note can belong to.
+// The lists of the page that a note can belong to.
 const (
-	listMembers  = "members"
-	listServices = "services"
-	listMaps     = "maps"
-	listJobs     = "jobs"
-	listTopics   = "topics"
-	listLocks    = "locks"
+	listMaps   = "maps"
+	listJobs   = "jobs"
+	listTopics = "topics"
+	listLocks  = "locks"
 )
 
-// alert is a bad row of a list, which may be no finding yet. A lost replica, for example, is a finding only after a restart would
-// have brought it back.
-type alert struct {
-	List string `json:"list"`
-	Name string `json:"name"`
-	Text string `json:"text"`
+// card is a problem on the page.
+type card struct {
+	diagnosis.Problem
+	// IsUnconfirmed is true if nobody reports the problem any more, and nobody can tell yet that it is over.
+	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
-func overviewOf(sample frame.Sample, d result[hearsay.Diagnosis], facts result[inventory.Facts]) *overview {
+// overviewOf also returns the changes of the findings since the last call with this history.
+func overviewOf(sample frame.Sample, d result[hearsay.Diagnosis], facts result[inventory.Facts], h *history) (*overview, []frame.Change) {
+	view := sample.Views[0]
 	o := &overview{CheckedAt: d.at, IsChecking: d.isRunning, Examined: len(d.value.Examined), IsListed: !facts.at.IsZero()}
-	o.Findings = joinFindings(d.value.Findings, sample.Findings)
+	findings := withLocks(joinFindings(stillInView(d.value.Findings, view), sample.Findings), sample.Quorum)
 	if o.IsListed {
-		o.addLists(sample, facts.value)
+		o.addLists(sample, facts.value, findings)
 		o.Notes = notesOf(sample, facts.value, d.err)
 	}
-	o.addAlerts(locksOf(sample))
-	for m := range sample.Views[0].Members() {
-		o.addHealthAlerts(m)
+	findings = diagnosis.Join(joinFindings(findings, o.jobAlerts()), o.mapAlerts(), healthAlerts(view, findings))
+	inventoryGaps := gapsOfInventory(facts.value)
+	k := knowledge{sample, findings, d.value.Examined, d.at, o.IsListed && len(inventoryGaps) == 0}
+	if inventory.LimitOf(d.err) != inventory.NoLimit { // all findings are the node's own
+		k.examined, k.checkedAt = liveIDs(view), sample.At
 	}
-	o.Gaps = slices.Concat(gapsOfDiagnosis(sample.Views[0], d), gapsOfInventory(facts.value))
+	unconfirmed, changes := h.update(k)
+	o.Problems = cardsOf(findings, unconfirmed)
+	o.Gaps = slices.Concat(gapsOfDiagnosis(view, d), inventoryGaps)
 	switch {
-	case len(o.Findings)+len(o.Alerts) > 0:
+	case len(o.Problems) > 0:
 		o.Verdict = verdictProblems
 	case d.err != nil && inventory.LimitOf(d.err) == inventory.NoLimit:
 		o.Verdict = verdictFailed
@@ -91,23 +92,60 @@ func overviewOf(sample frame.Sample, d result[hearsay.Diagnosis], facts result[i
 	default:
 		o.Verdict = verdictHealthy
 	}
-	return o
+	return o, changes
 }
 
-// joinFindings adds the node's present findings to those of a diagnosis, unless it has one of their kind for each of their members.
-func joinFindings(diagnosed, present []hearsay.Finding) []hearsay.Finding {
-	all := slices.Clone(diagnosed)
-	for _, f := range present {
-		f.Nodes = slices.DeleteFunc(slices.Clone(f.Nodes), func(id string) bool { return hasFinding(diagnosed, f.Kind, id) })
-		if len(f.Nodes) > 0 {
-			all = append(all, f)
+func liveIDs(view *hearsay.View) (ids []string) {
+	for m := range view.Members() {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+func cardsOf(present, unconfirmed []hearsay.Finding) (cards []card) {
+	reported := partsOfAll(present)
+	for _, p := range diagnosis.Problems(diagnosis.WithoutLastResorts(diagnosis.Join(present, unconfirmed))) {
+		c := card{p, true}
+		for part := range partsOfAll(p.Findings) {
+			if _, isReported := reported[part]; isReported {
+				c.IsUnconfirmed = false
+			}
+		}
+		cards = append(cards, c)
+	}
+	return cards
+}
+
+// joinFindings adds those of other findings that say more than the first ones.
+func joinFindings(first, others []hearsay.Finding) []hearsay.Finding {
+	all, known := slices.Clone(first), partsOfAll(first)
+	for _, f := range others {
+		for p, share := range partsOf(f) { // diagnosis.Join sorts them
+			if _, isKnown := known[p]; !isKnown {
+				all = append(all, share)
+			}
 		}
 	}
 	return all
 }
 
-func hasFinding(findings []hearsay.Finding, kind, member string) bool {
-	return slices.ContainsFunc(findings, func(f hearsay.Finding) bool { return f.Kind == kind && slices.Contains(f.Nodes, member) })
+// stillInView drops the findings of a diagnosis that a newer view of the same node refutes.
+func stillInView(diagnosed []hearsay.Finding, view *hearsay.View) (kept []hearsay.Finding) {
+	for _, f := range diagnosed {
+		for _, id := range f.Nodes {
+			m, _ := view.Get(id)
+			switch f.Kind {
+			case diagnosis.Dead, diagnosis.Split:
+				if m.Status != hearsay.StatusDead {
+					continue
+				}
+			case diagnosis.Suspect, diagnosis.ServiceUnavailable: // the node's present findings have them
+				continue
+			}
+			kept = append(kept, f.Of(id))
+		}
+	}
+	return kept
 }
 
 func locksOf(sample frame.Sample) []frame.Lock {
@@ -117,7 +155,7 @@ func locksOf(sample frame.Sample) []frame.Lock {
 	return sample.Quorum.Locks
 }
 
-func (o *overview) addLists(sample frame.Sample, facts inventory.Facts) {
+func (o *overview) addLists(sample frame.Sample, facts inventory.Facts, findings []hearsay.Finding) {
 	var placements []inventory.Map
 	for _, p := range sample.Placements {
 		placements = append(placements, inventory.Map{Name: p.Name, Shards: len(p.Owners)})
@@ -126,47 +164,9 @@ func (o *overview) addLists(sample frame.Sample, facts inventory.Facts) {
 	for _, lock := range locksOf(sample) {
 		locks = append(locks, inventory.Lock{Name: lock.Name, Member: lock.Member})
 	}
-	o.Maps = inventory.Maps(facts, placements, o.Findings)
-	o.Jobs = inventory.Jobs(locks, facts.Survey, o.Findings)
+	o.Maps = inventory.Maps(facts, placements, findings)
+	o.Jobs = inventory.Jobs(locks, facts.Survey, findings)
 	o.Topics = facts.Topics
-}
-
-func (o *overview) addAlerts(locks []frame.Lock) {
-	for _, m := range o.Maps {
-		for _, fault := range m.Faults {
-			o.Alerts = append(o.Alerts, alert{listMaps, m.Name, fault})
-		}
-	}
-	for _, job := range o.Jobs {
-		if job.Error != "" && !hasFinding(o.Findings, "job_"+string(job.State), job.Member) {
-			o.Alerts = append(o.Alerts, alert{listJobs, job.Name, fmt.Sprintf("%s on %s: %s", job.State, job.Member, job.Error)})
-		}
-	}
-	isStrandingFound := slices.ContainsFunc(o.Findings, func(f hearsay.Finding) bool { return f.Kind == "lock_stranded" })
-	for _, lock := range locks {
-		if lock.IsStranded && !isStrandingFound {
-			o.Alerts = append(o.Alerts, alert{listLocks, lock.Name, "stranded: its holder on " + lock.Member + " no longer renews it"})
-		}
-	}
-}
-
-// addHealthAlerts adds what a member says about itself, which is no finding while others offer its services.
-func (o *overview) addHealthAlerts(m hearsay.Member) {
-	if m.Status != hearsay.StatusUp || hasFinding(o.Findings, diagnosis.ServiceUnavailable, m.ID) {
-		return
-	}
-	if isAiling(m.Health) {
-		o.Alerts = append(o.Alerts, alert{listMembers, m.ID, m.Health.String()})
-	}
-	for _, name := range slices.Sorted(maps.Keys(m.ServiceHealth)) {
-		if health := m.ServiceHealth[name]; isAiling(health) {
-			o.Alerts = append(o.Alerts, alert{listServices, name, fmt.Sprintf("%v on %s", health, m.ID)})
-		}
-	}
-}
-
-func isAiling(h hearsay.Health) bool {
-	return h == hearsay.HealthDegraded || h == hearsay.HealthUnhealthy
 }
 
 func gapsOfDiagnosis(view *hearsay.View, d result[hearsay.Diagnosis]) []string {
@@ -235,25 +235,4 @@ func whyNoLocks(sample frame.Sample, facts inventory.Facts, diagnosisErr error) 
 		return "the quorum has no leader"
 	}
 	return ""
-}
-
-// changesSince returns a line for each finding that has come or gone since another overview, which may be nil.
-func (o *overview) changesSince(last *overview, at time.Time) []frame.Change {
-	var before []hearsay.Finding
-	if last != nil {
-		before = last.Findings
-	}
-	return slices.Concat(
-		findingChanges(before, o.Findings, frame.Change{At: at.UnixMilli(), Kind: "solved", Text: "no longer reported: "}),
-		findingChanges(o.Findings, before, frame.Change{At: at.UnixMilli(), Kind: "problem", Text: "problem: "}))
-}
-
-// findingChanges completes a line for each of some findings that others lack. Suspicions and deaths have their own lines.
-func findingChanges(some, others []hearsay.Finding, line frame.Change) (changes []frame.Change) {
-	for _, f := range joinFindings(others, some)[len(others):] {
-		if f.Kind != diagnosis.Suspect && f.Kind != diagnosis.Dead {
-			changes = append(changes, frame.Change{At: line.At, Kind: line.Kind, Members: f.Nodes, Text: line.Text + f.Kind})
-		}
-	}
-	return changes
 }

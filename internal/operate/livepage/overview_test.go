@@ -140,10 +140,10 @@ func TestWhatEndsTheGreen(t *testing.T) {
 	}{
 		{"a diagnosis", func(c *scriptedCluster) { c.diagnosis.Findings = []hearsay.Finding{failed} }, verdictProblems, `has failed: key \"k\" is bad`},
 		{"the node's finding", func(c *scriptedCluster) { c.sample.Findings = []hearsay.Finding{failed} }, verdictProblems, `has failed: key \"k\" is bad`},
-		{"a report", func(c *scriptedCluster) { c.survey.Reports = []reportcalls.Report{report} }, verdictProblems, `failed on b: key \"k\" is bad`},
-		{"a stranded lock", func(c *scriptedCluster) { c.sample.Quorum = stranded }, verdictProblems, "its holder on b"},
-		{"a member", func(c *scriptedCluster) { c.view = degraded }, verdictProblems, `"name":"b","text":"degraded"`},
-		{"a service", func(c *scriptedCluster) { c.view = unhealthy }, verdictProblems, `"name":"db","text":"unhealthy on b"`},
+		{"a report", func(c *scriptedCluster) { c.survey.Reports = []reportcalls.Report{report} }, verdictProblems, `"members":["b"]},"findings":[{"kind":"job_failed"`},
+		{"a stranded lock", func(c *scriptedCluster) { c.sample.Quorum = stranded }, verdictProblems, "a holder on b"},
+		{"a member", func(c *scriptedCluster) { c.view = degraded }, verdictProblems, `"kind":"degraded","subject":{"type":"member","members":["b"]}`},
+		{"a service", func(c *scriptedCluster) { c.view = unhealthy }, verdictProblems, `"kind":"unhealthy","subject":{"type":"service","names":["db"],"members":["b"]}`},
 		{"an error", func(c *scriptedCluster) { c.err = errors.New("busy") }, verdictFailed, "has failed: busy"},
 		{"no report", func(c *scriptedCluster) { c.diagnosis.Examined = []string{"a"} }, verdictIncomplete, "no report from b"},
 		{"no numbers", func(c *scriptedCluster) { c.survey.Silent = []string{"b"} }, verdictIncomplete, "maps and jobs from b"},
@@ -183,7 +183,7 @@ func TestNewPageGetsTheRecentChangesOnce(t *testing.T) {
 		c.change(func() { c.diagnosis.Findings = nil })
 		time.Sleep(time.Minute)
 		last, _ := c.watch(t, time.Second)
-		want := []string{"problem: clock", "no page was open for 1m0s", "no longer reported: clock"}
+		want := []string{"problem: clock", "no page was open for 1m0s", "resolved: clock"}
 		for name, test := range map[string]struct {
 			sent snapshot
 			want []string

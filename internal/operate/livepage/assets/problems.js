@@ -1,13 +1,13 @@
-// Problems shows the verdict about the whole cluster, and a card for each kind of problem. Members choose most of these texts, so
+// Problems shows the verdict about the whole cluster, and a card for each problem, as the server has grouped them. Members choose most of these texts, so
 // they only become text nodes.
 
 import { html, memberButton, spaced } from "./marks.js";
 import { ago, counted, kindText } from "./words.js";
 
 const maxNamed = 2; // members in a line
-const maxPerCard = 20; // problems
+const maxPerCard = 20; // findings
 const maxOpen = 2; // with more problems, all cards begin closed so that they fit on the screen
-const nouns = { members: "member", services: "service", maps: "map", jobs: "job", locks: "lock" };
+const listOf = { service: "services", map: "maps", job: "jobs", lock: "locks" }; // by the type of a subject
 const headlines = { healthy: "Nothing is wrong", checking: "Checking the cluster…", failed: "The check has failed", incomplete: "Not fully checked" };
 const find = id => document.getElementById(id);
 
@@ -16,12 +16,12 @@ export class Problems {
   constructor(choose, nameOf) {
     this.choose = choose;
     this.nameOf = nameOf;
-    this.isOpen = new Map(); // the user's choice, by the title of a card
+    this.isOpen = new Map(); // the user's choice, by the kind and the subject of a card
   }
 
   // show takes the latest overview and frame.
   show(overview, frame) {
-    const cards = cardsOf(overview), count = cards.flatMap(card => card.items).length;
+    const cards = overview.problems ?? [], count = cards.length;
     const members = frame.members.filter(m => m.status !== "dead" && m.status !== "removed").length;
     this.showVerdict(overview.verdict, headlines[overview.verdict] ?? counted(count, "problem", "problems"));
     find("checked").textContent = checkText(overview, members, frame.at);
@@ -29,7 +29,8 @@ export class Problems {
     if (text === this.text) return; // keeps the user's selection
     this.text = text;
     find("gaps").replaceChildren(...(overview.gaps ?? []).map(gap => html("li", {}, gap)));
-    find("findings").replaceChildren(...cards.map(card => this.card(card, count <= maxOpen)));
+    const leavesRoom = card => count <= maxOpen && (card === cards.at(-1) || !card.consequences);
+    find("findings").replaceChildren(...cards.map(card => this.card(card, leavesRoom(card))));
   }
 
   showVerdict(verdict, headline) {
@@ -38,19 +39,34 @@ export class Problems {
     document.title = `${headline} · hearsay`;
   }
 
-  card({ title, list, items }, isOpen) {
-    const [first, ...others] = items.slice(0, maxPerCard), hidden = items.length - maxPerCard;
-    const members = [...new Set(items.flatMap(item => item.nodes))];
-    const summary = html("summary", {}, html("h3", {}, html("b", {}, title), html("span", {}, ...this.members(members))), html("p", {}, first.problem),
-      ...others.length ? [html("small", {}, `and ${items.length - 1} more`)] : []);
-    const card = html("details", { open: this.isOpen.get(title) ?? isOpen }, summary, ...remedy(first),
-      ...others.flatMap((item, i) => [html("p", { className: "other" }, ...this.members(item.nodes), " ", item.problem), ...remedy(item, items[i])]),
+  card({ kind, subject, findings, consequences = [], unconfirmed }, isOpen) {
+    const key = JSON.stringify([kind, subject]), list = listOf[subject.type], [first, ...others] = findings;
+    const title = html("b", {}, [kindText(kind), namesOf(subject)].filter(Boolean).join(": "));
+    const more = [others.length && `${others.length} more like it`,
+      consequences.length && `as a result: ${[...new Set(consequences.map(f => kindText(f.kind)))].join(", ")}`].filter(Boolean);
+    const summary = html("summary", {}, html("h3", {}, title, html("span", {}, ...this.members(subject.members ?? []))),
+      ...unconfirmed ? [html("em", {}, "Last known. Nobody can tell yet whether this is over.")] : [],
+      html("p", {}, first.problem), ...more.length ? [html("small", {}, more.join("; "))] : []);
+    const remedies = new Set(), rest = [...others, ...consequences], hidden = rest.length - maxPerCard;
+    const remedy = ({ remedy }) => { // each appears once
+      const isNew = remedy && !remedies.has(remedy);
+      remedies.add(remedy);
+      return isNew ? [html("p", { className: "remedy" }, remedy)] : [];
+    };
+    const card = html("details", { open: this.isOpen.get(key) ?? isOpen }, summary, ...remedy(first),
+      ...rest.slice(0, maxPerCard).flatMap(f => [this.further(f), ...remedy(f)]),
       ...hidden > 0 ? [html("p", { className: "remedy" }, `hearsay doctor lists the other ${hidden}.`)] : [],
       ...list ? [html("a", { href: `#${list}` }, `Show the ${list}`)] : []);
     summary.onclick = event => {
-      if (!event.defaultPrevented) this.isOpen.set(title, !card.open);
+      if (!event.defaultPrevented) this.isOpen.set(key, !card.open);
     };
     return card;
+  }
+
+  // further returns a finding of a card that is not its first.
+  further({ cause, kind, subject, nodes, problem }) {
+    const names = namesOf(subject), heading = cause ? [html("b", {}, `As a result, ${kindText(kind)}${names && ` (${names})`}: `)] : [];
+    return html("p", { className: "other" }, ...heading, problem, ...nodes ? [", says ", ...this.members(nodes)] : []);
   }
 
   members(ids) {
@@ -59,15 +75,9 @@ export class Problems {
   }
 }
 
-// remedy leaves out one that the previous problem has shown.
-const remedy = (item, previous) => item.remedy && item.remedy !== previous?.remedy ? [html("p", { className: "remedy" }, item.remedy)] : [];
-
-// cardsOf groups the problems, because each member of a large cluster may report its own share of one fault.
-function cardsOf({ findings = [], alerts = [] }) {
-  const found = [...Map.groupBy(findings, f => f.kind)].map(([kind, items]) => ({ title: kindText(kind), items }));
-  const alerted = [...Map.groupBy(alerts, a => a.list)].map(([list, items]) =>
-    ({ title: nouns[list], list, items: items.map(a => ({ nodes: [], problem: `${a.name || "unnamed"}: ${a.text}` })) }));
-  return [...found, ...alerted];
+function namesOf({ names = [] }) {
+  const named = names.slice(0, maxNamed).map(name => name || "unnamed").join(", ");
+  return names.length > maxNamed ? `${named} +${names.length - maxNamed}` : named;
 }
 
 function checkText({ checked_at: at, checking, examined, verdict }, members, now) {
@@ -75,11 +85,11 @@ function checkText({ checked_at: at, checking, examined, verdict }, members, now
   return `${examined} of ${counted(Math.max(members, examined), "member", "members")} checked ${ago(at, now)}${checking ? ", checking again" : ""}`;
 }
 
-// problemsByMember returns a map from the ID of each member that a finding names to the kinds of these findings, as words.
-export function problemsByMember({ findings = [] }) {
+// problemsByMember returns a map from the ID of each member that a problem is about to the kinds of these problems, as words.
+export function problemsByMember({ problems = [] }) {
   const kinds = new Map();
-  for (const f of findings) {
-    for (const id of f.nodes) kinds.set(id, [...new Set([...kinds.get(id) ?? [], kindText(f.kind)])]);
+  for (const { kind, subject } of problems) {
+    for (const id of subject.members ?? []) kinds.set(id, [...new Set([...kinds.get(id) ?? [], kindText(kind)])]);
   }
   return kinds;
 }

@@ -18,7 +18,7 @@ export const lists = {
   maps: { columns: { Map: 24, Keys: 12, Replicas: 9, Shards: 8, Members: 19, State: 28 }, rows: mapRows, needsOverview: true },
   jobs: { columns: { Job: 18, Member: 17, "Last run": 15, "Next run": 14, State: 36 }, rows: jobRows, needsOverview: true },
   topics: { columns: { Topic: 26, Publishers: 37, Subscribers: 37 }, rows: topicRows, needsOverview: true },
-  locks: { columns: { Lock: 30, Holder: 20, "Lease left": 14, State: 36 }, rows: lockRows, needsOverview: true },
+  locks: { columns: { Lock: 24, Holder: 16, Token: 20, "Lease left": 12, State: 28 }, rows: lockRows, needsOverview: true },
 };
 
 function memberRows({ frame, roster, problems }) {
@@ -26,11 +26,12 @@ function memberRows({ frame, roster, problems }) {
     const { version, roles = [], labels = {}, services = {} } = roster.get(m.id) ?? {};
     const kinds = problems.get(m.id) ?? [];
     const status = ({ up: good, suspect: warning, dead: bad }[m.status] ?? soft)(statusText(m.status));
-    const health = isAiling(m.health) ? [healthStyle(m.health)(m.health)] : [];
+    const ailments = new Set([m.health, ...Object.values(m.failing_services ?? {})].filter(isAiling));
+    const health = [...ailments].map(ailment => healthStyle(ailment)(ailment));
     const isTroubled = kinds.length > 0 || health.length > 0 || m.status === "suspect" || m.status === "dead";
     return { key: m.id, isTroubled, cells: [
       [members([m.id])],
-      [status, ...health, ...kinds.filter(kind => kind !== m.status).map(bad)],
+      [status, ...health, ...kinds.filter(kind => kind !== m.status && !ailments.has(kind)).map(bad)],
       [plain(m.zone ?? "")],
       [soft(m.address ?? "")],
       [...roles, ...Object.entries(labels).map(label => label.join("=")), ...version ? [version] : []].map(chip),
@@ -41,7 +42,7 @@ function memberRows({ frame, roster, problems }) {
 
 function serviceRows({ frame, roster }) {
   return frame.members.filter(m => m.status !== "removed").flatMap(m =>
-    Object.entries(roster.get(m.id)?.services ?? {}).map(([service, { address = "", health }]) => {
+    Object.entries(roster.get(m.id)?.services ?? {}).map(([service, { address = "withdrawn", health }]) => {
       const state = serviceState(m, health);
       return { key: `${service}\n${m.id}`, isTroubled: state.style === "bad" || state.style === "warning",
         cells: [[name(service)], [members([m.id])], [soft(address)], [state]] };
@@ -57,7 +58,8 @@ function serviceState(m, health) {
 
 function mapRows({ overview }) {
   return (overview.maps ?? []).map(map => {
-    const troubles = [...map.faults ?? [], ...(map.findings ?? []).map(kindText)].map(bad);
+    const { faults = [], findings = [] } = map;
+    const troubles = [...faults.map(f => f.text), ...findings.filter(kind => faults.every(f => f.kind !== kind)).map(kindText)].map(bad);
     const isCounted = map.counted_shards >= map.shards;
     const calm = isCounted ? good("ok") : soft("no problem reported");
     const uncounted = map.uncounted ? [soft(`no numbers from ${counted(map.uncounted.length, "member", "members")}`)] : [];
@@ -99,6 +101,7 @@ function lockRows({ frame }) {
   return (frame.quorum?.locks ?? []).map(lock => ({ key: lock.name, isTroubled: lock.stranded, cells: [
     [name(lock.name)],
     [members([lock.member])],
+    [soft(`${lock.token}`)],
     [lock.seconds_left ? plain(duration(lock.seconds_left)) : soft("unknown")],
     lock.stranded ? [bad("stranded"), soft("its holder no longer renews it")] : [good("held")],
   ] }));

@@ -136,6 +136,9 @@ type Recorder struct {
 	// placements are those of the last sample. hasShards: there was one.
 	placements []Placement
 	hasShards  bool
+	// listed are the placements up to which the changes have the moves, and movedAt is when an owner last changed.
+	listed  []Placement
+	movedAt time.Time
 	// hadCalls: the last sample had open calls.
 	hadCalls bool
 	// quorum is that of the last sample.
@@ -171,15 +174,16 @@ func (r *Recorder) Next(s Sample) (f *Frame, isNew bool) {
 		isNew = isFirst || groupsChanged || !reflect.DeepEqual(r.members, members)
 		r.processes, r.members = slices.Clone(s.Processes), members
 	}
-	shards, moves := r.nextShards(f.At, s.Placements)
+	shards, moves := r.nextShards(s)
 	f.Shards, f.Changes = shards, append(f.Changes, moves...)
 	f.Members, f.Groups, f.Mistakes = r.members, r.groups, r.mistakes
 	f.Calls, f.OpenCalls = oldestCalls(s.Calls), len(s.Calls)
 	callsChanged := r.hadCalls || f.OpenCalls > 0 // an open call ages
 	r.hadCalls = f.OpenCalls > 0
-	quorumChanged := !reflect.DeepEqual(r.quorum, s.Quorum)
-	f.Quorum, r.quorum = s.Quorum, s.Quorum
-	return f, isNew || shards != nil || callsChanged || quorumChanged
+	f.Quorum = s.seenQuorum()
+	quorumChanged := !reflect.DeepEqual(r.quorum, f.Quorum)
+	r.quorum = f.Quorum
+	return f, isNew || shards != nil || len(moves) > 0 || callsChanged || quorumChanged
 }
 
 // groupsOf returns the IDs of the nodes with equal views.

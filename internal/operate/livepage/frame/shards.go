@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
 )
 
 // Placement has the first owner of each shard of a placement; see package placement.
@@ -39,23 +42,55 @@ func shardsOf(placements []Placement) []Shards {
 	return all
 }
 
-// nextShards returns the shards of a sample, or nil if no owner has changed. It also returns the
-// moves since the last sample.
-func (r *Recorder) nextShards(at int64, placements []Placement) (shards []Shards, moves []Change) {
-	if r.hasShards && reflect.DeepEqual(r.placements, placements) {
+// moveTime is how long owners must stay before their shards count as moved. When several members fail at once, the table first
+// gives the shards of one to the others.
+const moveTime = 3 * time.Second
+
+// nextShards returns the shards of a sample, or nil if no owner has changed. It also returns the moves that have lasted.
+func (r *Recorder) nextShards(s Sample) (shards []Shards, moves []Change) {
+	placements := r.withLiveOwners(s.Placements)
+	if !r.hasShards || !reflect.DeepEqual(r.placements, placements) {
+		if !r.hasShards {
+			r.listed = s.Placements
+		}
+		r.placements, r.hasShards, r.movedAt = placements, true, s.At
+		return shardsOf(placements), nil
+	}
+	isViewInDoubt := len(s.Views) == 1 && s.Views[0].Freshness != hearsay.FreshnessCurrent
+	quorum := s.seenQuorum()
+	lacksLeader := quorum != nil && quorum.Leader == "" // then no new owner gets a lease
+	if isViewInDoubt || lacksLeader || s.At.Sub(r.movedAt) < moveTime {
 		return nil, nil
 	}
-	for _, p := range placements {
-		i := slices.IndexFunc(r.placements, func(known Placement) bool { return known.Name == p.Name && len(known.Owners) == len(p.Owners) })
+	for _, p := range s.Placements {
+		i := slices.IndexFunc(r.listed, func(known Placement) bool { return known.Name == p.Name && len(known.Owners) == len(p.Owners) })
 		if i < 0 {
 			continue
 		}
-		if text := movesText(r.placements[i].Owners, p.Owners); text != "" {
-			moves = append(moves, Change{At: at, Kind: "shards", Text: text})
+		if text := movesText(r.listed[i].Owners, p.Owners); text != "" {
+			moves = append(moves, Change{At: s.At.UnixMilli(), Kind: "shards", Text: text})
 		}
 	}
-	r.placements, r.hasShards = placements, true
-	return shardsOf(placements), moves
+	r.listed = s.Placements
+	return nil, moves
+}
+
+// withLiveOwners takes their shards from dead members. The table of a stale view still has them.
+func (r *Recorder) withLiveOwners(placements []Placement) []Placement {
+	isDead := make(map[string]bool)
+	for _, m := range r.members {
+		isDead[m.ID] = m.Status == hearsay.StatusDead
+	}
+	placements = slices.Clone(placements)
+	for i, p := range placements {
+		placements[i].Owners = slices.Clone(p.Owners)
+		for shard, owner := range p.Owners {
+			if isDead[owner] {
+				placements[i].Owners[shard] = ""
+			}
+		}
+	}
+	return placements
 }
 
 // movesText describes the shards that have another owner. It names a member that has lost or

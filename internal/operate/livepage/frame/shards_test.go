@@ -33,9 +33,32 @@ func TestMovesOfShards(t *testing.T) {
 		s := Sample{Views: []*hearsay.View{view("a", 1, up("a"))}, Placements: []Placement{owners(test.before)}}
 		r.Next(s)
 		s.Placements = []Placement{owners(test.after)}
-		if f, isNew := r.Next(s); texts(f) != test.want || isNew != (test.before != test.after) || (f.Shards != nil) != isNew {
+		if f, isNew := r.Next(s); texts(f) != "" || isNew != (test.before != test.after) || (f.Shards != nil) != isNew {
+			t.Errorf("%s to %s: the first frame is %+v", test.before, test.after, f)
+		}
+		s.At = s.At.Add(moveTime)
+		if f, isNew := r.Next(s); texts(f) != test.want || isNew != (test.want != "") {
 			t.Errorf("%s to %s: %q, want %q", test.before, test.after, texts(f), test.want)
 		}
+	}
+}
+
+func TestShardsDoNotMoveToTheDead(t *testing.T) {
+	var r Recorder
+	r.Next(Sample{Views: []*hearsay.View{view("a", 1, up("a"), up("b"), up("c"))}, Placements: []Placement{owners("abc")}})
+	alone := view("a", 2, up("a"), dead("b"), dead("c"))
+	alone.Freshness = hearsay.FreshnessStale
+	s := Sample{Views: []*hearsay.View{alone}, Placements: []Placement{owners("abb")}}
+	if f, _ := r.Next(s); !reflect.DeepEqual(f.Shards[0].Owners, owners("a--").Owners) {
+		t.Errorf("the owners are %q", f.Shards[0].Owners)
+	}
+	s.At = s.At.Add(moveTime)
+	if f, _ := r.Next(s); texts(f) != "" {
+		t.Errorf("the changes are %q", texts(f))
+	}
+	s.Views, s.Quorum = []*hearsay.View{view("a", 2, up("a"), dead("b"), dead("c"))}, &Quorum{State: "no_leader"}
+	if f, _ := r.Next(s); texts(f) != "" {
+		t.Errorf("without a leader, the changes are %q", texts(f))
 	}
 }
 

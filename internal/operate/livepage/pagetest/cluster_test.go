@@ -111,10 +111,11 @@ func TestPageShowsMovesOfShards(t *testing.T) {
 	page.click("[data-id=n4] .hit")
 	page.await(`/owner of \d+ of 512 shards/.test(document.querySelector("#member").textContent)`)
 	check(t, nodes[6].Close())
-	page.await(`document.querySelectorAll(".shard.moved").length > 40 && /\d+ shards moved from n7/.test(document.querySelector("#changes").textContent)`)
+	page.await(`document.querySelectorAll(".shard.moved").length > 40`)
 	page.await(`document.getAnimations().some(a => a.transitionProperty === "transform" && a.effect.target.matches(".moved") && a.currentTime > 350)`)
 	page.screenshot("live-page-shards") // while the shards fly to their new owners
 	page.await(`document.querySelector(".shard.moved") === null`)
+	page.awaitText("#changes", `\d+ shards moved from n7`)
 }
 
 // TestPageShowsCalls makes a call to all members, of which two are slow.

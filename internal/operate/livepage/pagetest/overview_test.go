@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 	"github.com/hearsay-gossip/hearsay/internal/operate/inventory"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
@@ -124,7 +127,7 @@ func jobReport(name, failure string) hearsay.Report {
 	}}
 	if failure != "" {
 		report.Findings = []hearsay.Finding{{
-			Kind: "job_failed", Problem: fmt.Sprintf("the job %q has failed: %s", name, failure),
+			Kind: "job_failed", Subject: hearsay.Subject{Type: "job", Names: []string{name}}, Problem: fmt.Sprintf("the job %q has failed: %s", name, failure),
 			Remedy: "remove the cause, which the member's log has in full; the job is retried until it succeeds",
 		}}
 	}
@@ -169,10 +172,13 @@ func TestPageShowsWhatIsWrongOnOtherMembers(t *testing.T) {
 
 	nodes[1].Report("job/invoices", jobReport("invoices", "dial tcp 10.0.3.7:5432: connection refused"))
 	check(t, nodes[4].Close())
-	for _, problem := range []string{"Job failed web2", "Lock stranded", "Dead web5", `carts: \d+ of 64 shards short of a replica`} {
+	for _, problem := range []string{
+		"Job failed: invoices web2", `Dead web5 .*As a result, lock stranded \(migration\).*quorum free \d+`,
+		`Dead web5 .*As a result, shard below copies \(carts\): \d+ of 64 shards short of a replica start the members`,
+	} {
 		page.awaitText("#findings", problem)
 	}
-	page.awaitText("#problems", `^\d problems 4 of 4 members checked \d+ s ago [A-Z]`)
+	page.awaitText("#problems", `^2 problems 4 of 4 members checked \d+ s ago [A-Z]`)
 	page.await(`document.querySelector(".node.troubled[data-id=web2]") && !document.querySelector(".node.troubled[data-id=web4]")`)
 	page.requireProblemsAboveTheFold()
 	page.settle()
@@ -184,7 +190,7 @@ func TestPageShowsWhatIsWrongOnOtherMembers(t *testing.T) {
 		"maps":     `^carts google.protobuf.StringValue 120 3 64 web3 web4 64 of 64 shards short of a replica`,
 		"jobs":     `^invoices web2 1 h \d+ min ago in \d+ min failed dial tcp 10.0.3.7:5432: connection refused sweep web3 .* ok$`,
 		"topics":   `^orders web2 web3 web4$`,
-		"locks":    `^migration web5 .* min stranded .*job/invoices web2 .*held`,
+		"locks":    `^migration web5 \d+ .* min stranded .*job/invoices web2 .*held`,
 	} {
 		page.show(view)
 		page.awaitText("#rows", rows)
@@ -194,7 +200,116 @@ func TestPageShowsWhatIsWrongOnOtherMembers(t *testing.T) {
 	page.call("Page.reload", nil, nil)
 	page.await(`performance.getEntriesByType("navigation")[0]?.type === "reload"`)
 	page.awaitText("#changes", "web5 dead")
-	page.awaitText("#changes", "web2 problem: job_failed")
+	page.awaitText("#changes", `web2 problem: job_failed \(invoices\)`)
+	page.awaitText("#changes", `problem: shard_below_copies \(carts\)`)
+}
+
+// troubled returns the first cell of each red row.
+func (b *browser) troubled() any {
+	return b.evaluate(`[...document.querySelectorAll("#rows tr.troubled td:first-child")].map(cell => cell.innerText.trim()).join()`)
+}
+
+// requireNothingResolved fails if the changes have ever called a finding of a kind resolved.
+func (b *browser) requireNothingResolved(kind string) {
+	b.t.Helper()
+	if changes := b.evaluate(`document.querySelector("#changes").textContent`).(string); strings.Contains(changes, "resolved: "+kind) {
+		b.t.Errorf("the changes are %s", changes)
+	}
+}
+
+// TestPageBlamesOnlyTheDead kills one of three members with a map, and then a second.
+func TestPageBlamesOnlyTheDead(t *testing.T) {
+	testenv.Long(t)
+	nodes := startNodes(t, 3)
+	var carts *sharded.Map[wire.StringValue]
+	for i, group := range startQuorum(t, nodes, 3) {
+		carts = startMap(t, nodes[i], placement.Config{Name: "carts", Shards: 16, Quorum: group})
+	}
+	fill(t, carts, 4)
+	page := open(t, serve(t, pageOf(nodes[0])), 1366, 768, false)
+	page.awaitText("#verdict", "Nothing is wrong")
+	page.show("members")
+
+	check(t, nodes[2].Close())
+	page.awaitText("#problems", "^1 problem .*Dead n3 .*As a result, quorum degraded")
+	page.awaitText("#findings", "short of a replica")
+	if page.awaitText("#rows", "^n3 dead"); page.troubled() != "n3" {
+		t.Errorf("the red rows are %v", page.troubled())
+	}
+	page.screenshot("one-dead")
+
+	check(t, nodes[1].Close())
+	page.show("cluster")
+	page.awaitText("#quorum", "no leader, 1 of 3 voters")
+	page.awaitText("#changes", `problem: shards_not_served \(carts\)`)
+	page.await(`document.querySelectorAll(".node.dead").length === 2`)
+	page.awaitText("#findings", "Cut off n1 .*quorum lost")
+	page.settle()
+	page.screenshot("two-dead")
+	page.requireNothingResolved("quorum")
+	text := page.evaluate(`document.querySelector("#status").textContent`).(string)
+	if strings.Contains(text, "quorum recover") || strings.Contains(text, "moved from n2") {
+		t.Errorf("the page says %s", text)
+	}
+}
+
+// TestPageKeepsStrandedLocksWhenTheLeaderDies looks from a client of the quorum, and lets another one strand two locks.
+func TestPageKeepsStrandedLocksWhenTheLeaderDies(t *testing.T) {
+	testenv.Long(t)
+	nodes := startNodes(t, 5)
+	groups := startQuorum(t, nodes, 3)
+	for _, name := range []string{"backup", "report"} {
+		isHeld := make(chan struct{})
+		go func() {
+			_ = nodeapi.Quorum(nodeapi.Of(nodes[4]).Host).Hold(t.Context(), name, locks.Options{TTL: time.Hour}, func(held locks.Tenure, _ uint64) error {
+				held.Abandon(time.Hour, func() {})
+				close(isHeld)
+				<-t.Context().Done()
+				return nil
+			})
+		}()
+		testenv.Receive(t, "the lock", isHeld)
+	}
+	page := open(t, serve(t, pageOf(nodes[3])), 1366, 768, false)
+	status, err := groups[3].Status(t.Context())
+	check(t, err)
+	for _, lock := range status.Locks {
+		page.awaitText("#findings", fmt.Sprintf("Lock stranded: %s n5 .*quorum free %d", lock.Name, lock.Token))
+		page.show("locks")
+		page.awaitText("#rows", fmt.Sprintf("%s n5 %d ", lock.Name, lock.Token))
+	}
+	page.awaitText("#verdict", "^2 problems$")
+	page.awaitText("#changes", `n5 problem: lock_stranded \(report\)`)
+	if page.show("members"); page.troubled() != "n5" {
+		t.Errorf("the red rows are %v", page.troubled())
+	}
+	page.screenshot("stranded-locks")
+
+	check(t, nodes[slices.IndexFunc(nodes, func(n *hearsay.Node) bool { return n.ID() == status.Leader })].Close())
+	page.show("cluster")
+	page.awaitText("#quorum", "ready, 2 of 3 voters.*Raft leader")
+	page.await(`!document.querySelector("#findings em") && document.querySelectorAll("#findings details").length === 3`)
+	page.requireNothingResolved("lock_stranded")
+}
+
+func TestPageHasACardForEachUnhealthyService(t *testing.T) {
+	testenv.Long(t)
+	nodes := startNodes(t, 3)
+	for _, node := range nodes[:2] {
+		check(t, node.UpdateServices(map[string]string{"redis": "6379", "http": "80"}))
+	}
+	check(t, nodes[1].SetServiceHealth("http", hearsay.HealthUnhealthy))
+	page := open(t, serve(t, pageOf(nodes[2])), 1366, 768, false)
+	page.awaitText("#findings", "^Unhealthy: http n2 .* repair it")
+	page.awaitText("#tabs", "Members ?3 ?1 ")
+	page.search("unhealthy")
+	page.awaitText("#rows", "^n2 up unhealthy north [^n]*$")
+	page.show("services")
+	page.awaitText("#rows", "^http n2 withdrawn unhealthy$")
+	for _, node := range nodes[:2] {
+		check(t, node.SetServiceHealth("redis", hearsay.HealthUnhealthy))
+	}
+	page.awaitText("#problems", "^2 problems .*Unhealthy: http n2 .*Service unavailable: redis n1 n2 .*start or repair")
 }
 
 func TestPageSearchesMembersAndServices(t *testing.T) {
@@ -245,7 +360,7 @@ func TestOthersTextStaysText(t *testing.T) {
 	useTopic(t, padded(strings.ReplaceAll(hostile, "\x1b", ""), 60), other, other) // a topic's name has no control character
 
 	page := open(t, serve(t, pageOf(viewer)), 1366, 768, true)
-	page.awaitText("#findings", `Job failed .*has failed: </script><script>f\(\)</script>`+shownHostile)
+	page.awaitText("#findings", `Job failed: .*has failed: </script><script>f\(\)</script>`+shownHostile)
 	for view, rows := range map[string]string{
 		"members":  "(<img id=pwn.*){6}",
 		"services": "^" + shownHostile + "W+ <img",
@@ -377,8 +492,8 @@ func TestProblemsOfALargeClusterAreAboveTheFold(t *testing.T) {
 		f.ids = append(f.ids, fmt.Sprintf("web-%03d", i+1))
 	}
 	page := open(t, serve(t, livepage.Handler(f.source(t), f)), 1366, 768, false)
-	page.awaitText("#problems", "^10 problems 199 of 199 members checked.*carts: 6 of 199 shards short of a replica")
-	page.await(`document.querySelectorAll(".node.troubled").length === 9 && document.querySelector(".named[data-id=web-042]")`)
+	page.awaitText("#problems", "^2 problems 199 of 199 members checked.*Dead web-200 .*6 of 199 shards short of a replica")
+	page.await(`document.querySelectorAll(".node.troubled").length === 2 && document.querySelector(".named[data-id=web-042]")`)
 	page.requireProblemsAboveTheFold()
 	page.settle()
 	page.screenshot("large-cluster")
@@ -386,6 +501,6 @@ func TestProblemsOfALargeClusterAreAboveTheFold(t *testing.T) {
 	page.awaitText("#rows", `995,000 3 199 .*\+195 6 of 199 shards`)
 	page.screenshot("large-maps")
 	page.show("members")
-	page.awaitText("#rows", "^web-001 up lock stranded .*web-042 up job failed .*web-200 dead .*web-002 up")
+	page.awaitText("#rows", "^web-042 up job failed .*web-200 dead .*web-001 up")
 	page.screenshot("large-members")
 }

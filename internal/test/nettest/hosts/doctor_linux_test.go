@@ -88,7 +88,7 @@ var situations = map[string]func(*ward){
 	"two hosts with one address": func(w *ward) {
 		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
 		w.want("shared_address[n3]", "same address as n4", w.healthy[0], w.healthy[1], a)
-		w.want("cut_off[n3] view_not_current[n3]", "address", w.healthy[2])
+		w.want("cut_off[n3]", "address", w.healthy[2])
 	},
 	"two hosts with one address over QUIC": func(w *ward) {
 		a := w.n4.takeOver(w.lab.hosts[2], func() *agent { return w.try() })
@@ -152,7 +152,7 @@ var situations = map[string]func(*ward){
 		a := w.admit("-set udp.key_file=own")
 		w.must(udp.WriteKeyFile(own, next, keys[0]))
 		w.want("peer_refused[n4]", "it uses a different key", w.healthy...)
-		w.want("cut_off[n4] view_not_current[n4]", "n4 encrypts with the key", a)
+		w.want("cut_off[n4]", "n4 encrypts with the key", a)
 	},
 	"QUIC node, UDP seed": func(w *ward) {
 		w.transport = "quic"
@@ -183,7 +183,7 @@ var situations = map[string]func(*ward){
 		a := w.admit()
 		w.n4.iptables("-A INPUT -p udp -j DROP")
 		w.want("unreachable[n4]", "firewall", w.healthy...)
-		w.want("cut_off[n4] view_not_current[n4]", "firewall", a)
+		w.want("cut_off[n4]", "firewall", a)
 	},
 	"small MTU": func(w *ward) {
 		a := w.admit()
@@ -299,18 +299,18 @@ func blockedPair(w *ward) {
 	a, n3 := w.admit(), w.lab.hosts[2]
 	n3.blockTo(w.n4)
 	w.n4.blockTo(n3)
-	w.want("no_answer[n3] no_answer[n4]", "n4: does not answer n3", w.healthy[:2]...)
+	w.want("no_answer[n3]", "n4: does not answer n3", w.healthy[:2]...)
 	w.want("no_answer[n3]", "check the firewalls", a)
 }
 
 func linkDown(w *ward) {
 	a := w.admit()
 	w.n4.setLink("down")
-	w.want("cut_off[n4] view_not_current[n4]", "check the link", a)
+	w.want("cut_off[n4]", "check the link", a)
 	w.want("dead[n4]", "check its host", w.healthy...)
 }
 
-// want waits until each agent has exactly these findings, and "hearsay doctor" on its host prints the text.
+// want waits until each agent has exactly these problems, and "hearsay doctor" on its host prints the text.
 // It asks all at once, because findings about past events end after 60 probe intervals.
 func (w *ward) want(findings, text string, agents ...*agent) {
 	w.t.Helper()
