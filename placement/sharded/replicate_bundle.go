@@ -39,12 +39,13 @@ func (f *follower) joinsBundle(todo work) bool {
 }
 
 // sendBundle sends the fresh changes of some followers, which are all of one process.
-func (s *Service) sendBundle(followers []*follower, _ func()) {
+func (s *Service) sendBundle(followers []*follower, release func()) {
+	defer release()
 	var to *member
 	parts, size := make([]part, 0, min(len(followers), maxParts)), 0
 	for i, f := range followers {
 		if size > batchBytes || len(parts) == maxParts {
-			s.node.Go(func() { s.sendBundle(followers[i:], nil) })
+			s.node.Go(func() { s.sendBundle(followers[i:], release) })
 			break
 		}
 		b, receiver, bytes := f.nextPart()

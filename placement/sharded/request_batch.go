@@ -57,6 +57,8 @@ func (c *batchedCall) size() int {
 type sentBatch struct {
 	// cancel ends the batch's calls, and with them its requests on the leaseholder.
 	cancel context.CancelFunc
+	// release frees its lane. That waits until all callers have their answers, so that their next requests get into one batch.
+	release func()
 
 	// mu protects awaited. It is taken after batchedCall.mu.
 	mu sync.Mutex
@@ -193,6 +195,7 @@ func (b *sentBatch) addAwaited(count int) {
 	b.awaited += count
 	if b.awaited == 0 {
 		b.cancel()
+		b.release()
 	}
 }
 
@@ -208,7 +211,7 @@ func (s *Service) sendBatch(waiting []*batchedCall, release func()) {
 	}
 	ctx, cancel := s.node.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	b := &sentBatch{cancel: cancel, awaited: 1}
+	b := &sentBatch{cancel: cancel, release: release, awaited: 1}
 	sent := waiting[:0]
 	for _, c := range waiting[:count] {
 		if c.tryJoin(b) {
@@ -250,7 +253,9 @@ func (s *Service) fetchAnswers(ctx context.Context, sent []*batchedCall, size in
 		if missing == before {
 			return inDoubt(refusef("%s has responded without an answer", to.ID))
 		}
-		release() // the lane does not wait for the slow requests
+		if missing > 0 {
+			release() // the lane does not wait for the slow requests
+		}
 	}
 	return nil
 }

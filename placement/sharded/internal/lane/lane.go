@@ -23,7 +23,7 @@ func Patience(messages int) time.Duration {
 type Lane[Message any] struct {
 	// Node provides goroutines, timers and time, real or simulated.
 	Node hearsay.AnyNode
-	// Send makes the call for some messages, in a goroutine of its own. It may call release, to let the next ones go before it returns.
+	// Send makes the call for some messages, in a goroutine of its own. Calling release lets the next messages go.
 	Send func(messages []Message, release func())
 
 	// mu protects the fields below.
@@ -107,7 +107,5 @@ func (l *Lane[Message]) sendWaiting() {
 	messages, turn := l.waiting, l.hold(len(l.waiting))
 	l.waiting = make([]Message, 0, min(len(messages), 64))
 	l.mu.Unlock()
-	release := func() { l.Release(turn) }
-	defer release()
-	l.Send(messages, release)
+	l.Send(messages, func() { l.Release(turn) })
 }

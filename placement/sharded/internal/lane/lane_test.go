@@ -21,7 +21,8 @@ func play(t *testing.T, callTime time.Duration, arrivals ...time.Duration) (call
 	}
 	defer c.Close()
 	n, start := c.Nodes()[0], time.Second
-	l := &Lane[int]{Node: n, Send: func(messages []int, _ func()) {
+	l := &Lane[int]{Node: n, Send: func(messages []int, release func()) {
+		defer release()
 		calls = append(calls, fmt.Sprint(c.Now()-start, " ", len(messages)))
 		ctx, cancel := n.WithTimeout(context.Background(), callTime)
 		defer cancel()
