@@ -10,7 +10,7 @@ const (
 	// reviewInterval is the period of an open window's timer. It equals a time slice of Go's scheduler.
 	reviewInterval = 10 * time.Millisecond
 	// busyCalls system calls in such an interval open a window, or keep it open. Fewer would save less than the timer costs.
-	busyCalls = 24
+	busyCalls = 12
 )
 
 // Window is the time in which the sockets of a transport make raw system calls. The zero value is closed.
