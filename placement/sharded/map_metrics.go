@@ -30,6 +30,7 @@ func (m *mapMeter) add(method string, duration time.Duration, err error) {
 		if err != nil {
 			m[i].errors.Add(1)
 		}
+		return
 	}
 }
 

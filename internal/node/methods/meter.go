@@ -76,6 +76,8 @@ type meter struct {
 	mu      sync.Mutex
 	methods map[string]bool
 	series  map[Labels]*Series
+	// last is the series of the latest call, or nil. Comparing its labels is quicker than hashing them.
+	last *Series
 }
 
 func (m *meter) add(call CallInfo, result outcome, duration time.Duration) {
@@ -88,10 +90,13 @@ func (m *meter) add(call CallInfo, result outcome, duration time.Duration) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.series[labels]
-	if s == nil {
-		s = m.open(labels)
+	if m.last == nil || m.last.Labels != labels {
+		m.last = m.series[labels]
 	}
+	if m.last == nil {
+		m.last = m.open(labels)
+	}
+	s := m.last
 	for i := len(DurationBounds) - 1; i >= 0 && duration <= DurationBounds[i]; i-- {
 		s.Buckets[i]++
 	}
