@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
@@ -20,7 +21,23 @@ const maxKeysInFlight = 256
 
 // KeyErrors is the error of [Map.GetMany] and [Map.PutMany]. It has the error of each key that has failed, as Get or Put would
 // return it. All other keys have succeeded. Get it with errors.As.
+//
+// The error of such a request matches hearsay.ErrNotCalled only if that of every key does, so that nothing has changed. It matches
+// any other error, such as ErrUnconfirmed or context.Canceled, if that of one key does.
 type KeyErrors map[string]error
+
+// Is reports whether the error of a key matches a target, unless that would claim that no key was written.
+func (e KeyErrors) Is(target error) bool {
+	if target == hearsay.ErrNotCalled || target == ErrMoved {
+		return false
+	}
+	for _, err := range e {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	return false
+}
 
 // Error describes the failure of the first key.
 func (e KeyErrors) Error() string {
@@ -52,7 +69,7 @@ func (m *Map[T]) GetMany(ctx context.Context, keys []string) (map[string]*T, err
 			values[keys[i]] = value
 		}
 	}
-	return values, keyErrorsOf(keys, failures)
+	return values, errorOfMany(getMethod, keys, failures)
 }
 
 // PutMany is [Map.Put] for each key, at a fraction of the cost. It is not atomic: the keys are written in any order, and some can
@@ -62,7 +79,17 @@ func (m *Map[T]) PutMany(ctx context.Context, values map[string]*T, ttl time.Dur
 	failures := m.forEachKey(ctx, putMethod, len(keys), func(ctx context.Context, i int) error {
 		return m.Put(ctx, keys[i], values[keys[i]], ttl)
 	})
-	return keyErrorsOf(keys, failures)
+	return errorOfMany(putMethod, keys, failures)
+}
+
+// errorOfMany is keyErrorsOf for all keys of a request.
+func errorOfMany(method string, keys []string, failures []error) error {
+	err := keyErrorsOf(keys, failures)
+	mayHaveRun := func(err error) bool { return !errors.Is(err, hearsay.ErrNotCalled) }
+	if err != nil && !slices.ContainsFunc(failures, mayHaveRun) {
+		return methods.NotCalled(method, err)
+	}
+	return err
 }
 
 // keyErrorsOf returns nil unless a key has failed.

@@ -92,6 +92,24 @@ func TestEachOfManyKeysHasItsOwnResult(t *testing.T) {
 	}
 }
 
+func TestErrorOfManyKeysSaysWhetherAnyMayHaveChanged(t *testing.T) {
+	c := deployWarmMap(t, 3, inMemory)
+	holder, keys := c.sharingAHolder(10)
+	cancelled, cancel := context.WithCancel(c.ctx)
+	cancel()
+	err := c.try(func() error { return c.words.PutMany(cancelled, wordsFor(keys), 0) })
+	if wantFailedKeys(t, err, slices.Sorted(slices.Values(keys))...); !errors.Is(err, context.Canceled) || !errors.Is(err, hearsay.ErrNotCalled) {
+		t.Errorf("a cancelled request has the error %v", err)
+	}
+	c.services[holder.ID()].shardOf("last").access.TryAcquire(exclusive, semaphore.FirstRank)
+	ctx, cancel := context.WithCancel(c.ctx)
+	c.At(c.Now()+time.Second, cancel)
+	err = c.try(func() error { return c.words.PutMany(ctx, wordsFor(keys), 0) })
+	if wantFailedKeys(t, err, "last"); !errors.Is(err, ErrUnconfirmed) || errors.Is(err, hearsay.ErrNotCalled) {
+		t.Errorf("a request with an unconfirmed key has the error %v", err)
+	}
+}
+
 func TestOutageCostsManyKeysOneTimeout(t *testing.T) {
 	testenv.Slow(t)
 	c, keys := deployWarmMap(t, 3, inMemory), numberedKeys(4*maxKeysInFlight)
