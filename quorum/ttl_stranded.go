@@ -81,6 +81,11 @@ func (l *leader) free(s *locktable.Session) {
 	default:
 		l.processes[s.Key].isFreed = true
 	}
+	l.g.reporter.reportAt = 0 // so that the finding has ended when the operator learns that the lock is free
+}
+
+func (l *leader) isFreeing(s *locktable.Session) bool {
+	return l.expiring[s.Key] || l.isAbandoned(s) && l.processes[s.Key].isFreed
 }
 
 // noteAbandonment records whether a renewal is for an abandoned lock, and reports whether its sender must release that.
@@ -135,7 +140,7 @@ func (g *Group) stranded() (findings []hearsay.Finding) {
 	}
 	l := g.replica.leader
 	for _, s := range l.r.table.Sessions() {
-		if !l.isStranded(s) {
+		if !l.isStranded(s) || l.isFreeing(s) {
 			continue
 		}
 		for _, h := range l.appendHolders(nil, s, s.Grants) {

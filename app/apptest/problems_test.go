@@ -155,7 +155,7 @@ func TestEachFaultIsOneProblemOnItsSubjectWhileItLasts(t *testing.T) {
 		{"a voter has stopped", func(s *shop) { s.n1.Leave() }, func(s *shop) { s.n1.Start() },
 			"quorum_(degraded|few_candidates) quorum", 70 * time.Second, 10 * time.Second, nil},
 		{"a lock is stranded", func(s *shop) { s.strand(s.n2, "backup"); s.restart(s.n2) }, (*shop).free,
-			"lock_stranded lock backup on n2", 12 * time.Second, 2 * time.Second, nil},
+			"lock_stranded lock backup on n2", 12 * time.Second, 0, nil},
 		{"a job fails", func(s *shop) { s.jobErr = errors.New("no database") }, func(s *shop) { s.jobErr = nil },
 			"job_failed job invoices on n.", 6 * time.Second, 6 * time.Second, nil},
 		{"a service is unhealthy", health(hearsay.HealthUnhealthy), health(hearsay.HealthHealthy),
