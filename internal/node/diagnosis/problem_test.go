@@ -108,6 +108,22 @@ func among(self string, status membership.Status) (f Facts, others []netip.AddrP
 	return f, others
 }
 
+func TestSoleSurvivorBlamesTheOthersIfAllTheirPortsAreClosed(t *testing.T) {
+	for closed, want := range []string{"c", "c", "a, b"} {
+		c, _ := among("c", membership.StatusDead)
+		dead := slices.Collect(c.View.Dead())
+		for i := range closed {
+			dead[i].Evidence, dead[i].Accusers = membership.EvidenceClosedPort, []string{"c"}
+		}
+		self, _ := c.View.Get("c")
+		c.View = new(membership.ViewBuilder).Apply(membership.TopologyUpdated{View: c.View, Full: true, Changed: append(dead, self)})
+		c.IsCutOff = true
+		if problems := Problems(Find(c)); len(problems) != 1 || problems[0].Subject.String() != want {
+			t.Errorf("with %d closed ports, it finds\n%s", closed, printed(Find(c)))
+		}
+	}
+}
+
 func TestHostThatLacksAKeyIsBlamedUntilItHasIt(t *testing.T) {
 	c, others := among("c", membership.StatusUp)
 	c.Problems = []transport.Problem{{PeerText: "it uses a different key", Peers: others}}
