@@ -58,7 +58,8 @@ func (e KeyErrors) Error() string {
 func (m *Map[T]) GetMany(ctx context.Context, keys []string) (map[string]*T, error) {
 	found := make([]*T, len(keys))
 	failures := m.forEachKey(ctx, getMethod, len(keys), func(ctx context.Context, i int) (err error) {
-		if found[i], err = m.Get(ctx, keys[i]); err == ErrNotFound {
+		found[i], err = m.Get(ctx, keys[i])
+		if err == ErrNotFound {
 			return nil
 		}
 		return err

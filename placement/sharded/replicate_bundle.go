@@ -81,7 +81,8 @@ func (f *follower) nextPart() (b *batch, to *member, size int) {
 	}
 	f.address(&b.Sync)
 	f.s.completeSync(&b.Sync)
-	if size = b.Size(); size > maxPartBytes {
+	size = b.Size()
+	if size > maxPartBytes {
 		return nil, nil, 0
 	}
 	return b, f.member, size

@@ -257,7 +257,8 @@ func (b *servedBatch) nextAnswers(ctx context.Context) (answers []shardedv1.KeyA
 	defer b.mu.Unlock()
 	count := 1
 	for size := b.answers[0].Size(); count < len(b.answers); count++ {
-		if size += b.answers[count].Size(); size > batchBytes+maxBatchedBytes {
+		size += b.answers[count].Size()
+		if size > batchBytes+maxBatchedBytes {
 			break
 		}
 	}
