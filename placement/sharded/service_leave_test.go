@@ -36,7 +36,11 @@ func TestNoOrderOfAStopLosesAWriteSilently(t *testing.T) {
 					steps[name]()
 				}
 			})
-			if (err != nil) != wantsError || wantsError && !strings.Contains(err.Error(), "call Drain") {
+			remedy := "give the stop more time"
+			if strings.Contains(order, "close") { // only a program can make that mistake
+				remedy = "call Drain"
+			}
+			if (err != nil) != wantsError || wantsError && !strings.Contains(err.Error(), remedy) {
 				t.Fatalf("the calls return %v", err)
 			}
 			if !wantsError {
