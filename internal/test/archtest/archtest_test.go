@@ -104,9 +104,10 @@ var linked = []struct {
 		packages: []string{"/cmd/hearsay"},
 		modules: []string{"github.com/quic-go/quic-go", "go.yaml.in/yaml/v4",
 			"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/inconshreveable/mousetrap", "google.golang.org/protobuf",
-			"github.com/bufbuild/protocompile", "github.com/miekg/dns", "go.etcd.io/raft/v3",
+			"github.com/bufbuild/protocompile", "github.com/miekg/dns", "go.etcd.io/raft/v3", "go.etcd.io/bbolt",
 			"github.com/KimMachineGun/automemlimit", "github.com/pbnjay/memory"},
-		because: "the command adds only its command line, the JSON of calls, the reader of schemas, DNS, Raft and its memory limit to a program that runs a node",
+		because: "the command adds only its command line, the JSON of calls, the reader of schemas, DNS, Raft, " +
+			"the disk store of hearsay dev and its memory limit to a program that runs a node",
 	},
 }
 
