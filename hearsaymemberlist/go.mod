@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270108164639-2e4d07aeb45b
+	github.com/hearsay-gossip/hearsay v0.0.0-20270108204449-cb6ad34b7916
 )
 
 require (
