@@ -158,7 +158,9 @@ func withPeers(text string, peers []netip.AddrPort) string {
 
 // cutOff returns the finding for a node that no member answers.
 func (f *Facts) cutOff() Finding {
-	mayRun := func(m membership.Member) bool { return m.ID != f.View.Self && m.Evidence != membership.EvidenceClosedPort }
+	mayRun := func(m membership.Member) bool {
+		return m.ID != f.View.Self && m.Evidence != membership.EvidenceClosedPort
+	}
 	if others := f.others(); len(others) > 0 && !slices.ContainsFunc(f.known(), mayRun) {
 		return finding(CutOff, "gets no answer from any member: at "+List(others)+", the host answers, but the process is not running",
 			"start "+List(others)+" again; if they are running, look for a firewall that rejects; if they are gone for good, "+

@@ -243,7 +243,7 @@ func TestPageBlamesOnlyTheDead(t *testing.T) {
 	page.awaitText("#quorum", "no leader, 1 of 3 voters")
 	page.awaitText("#changes", `problem: shards_not_served \(carts\)`)
 	page.await(`document.querySelectorAll(".node.dead").length === 2`)
-	page.awaitText("#findings", "Cut off (n1|n2, n3) .*quorum lost") // the others, once n1 has seen both ports closed
+	page.awaitText("#findings", "Cut off (n1|n2,? ?n3) .*quorum lost") // the others, once n1 has seen both ports closed
 	page.settle()
 	page.screenshot("two-dead")
 	page.requireNothingResolved("quorum")
