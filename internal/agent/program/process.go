@@ -19,21 +19,26 @@ const outputDelay = time.Second
 
 // process is a program that has started, with the agent's ends of its pipes.
 type process struct {
-	command               *exec.Cmd
-	group                 group
-	input, output, errors *os.File
-	stdout, stderr        output
-	// These are closed at the end of the first process, of the input and of both outputs.
-	exited, written, drained <-chan struct{}
+	command        *exec.Cmd
+	group          group
+	output, errors *os.File
+	stdout, stderr output
+	// These are closed at the end of the first process, and of both outputs.
+	exited, drained <-chan struct{}
 }
 
 // start starts a program in a group of its own.
-func start(program Program, environment []string) (*process, error) {
+func start(program Program, environment []string, input []byte) (*process, error) {
 	path, err := program.find()
 	if err != nil {
 		return nil, err
 	}
-	p := &process{command: &exec.Cmd{Path: path, Args: program.words, Dir: program.dir, Env: environment}}
+	stdin, err := openInput(input)
+	if err != nil {
+		return nil, fmt.Errorf("the program %s cannot start: %w", program, err)
+	}
+	defer closeAll(stdin)
+	p := &process{command: &exec.Cmd{Path: path, Args: program.words, Dir: program.dir, Env: environment, Stdin: stdin}}
 	switch err = p.start(); {
 	case err == nil:
 		return p, nil
@@ -48,21 +53,20 @@ func start(program Program, environment []string) (*process, error) {
 
 // start makes its own pipes. With those of package exec, the end of a program and that of its output are one event.
 func (p *process) start() error {
-	var stdin, stdout, stderr *os.File
-	var problems [3]error
-	stdin, p.input, problems[0] = os.Pipe()
-	p.output, stdout, problems[1] = os.Pipe()
-	p.errors, stderr, problems[2] = os.Pipe()
-	defer closeAll(stdin, stdout, stderr)
+	var stdout, stderr *os.File
+	var problems [2]error
+	p.output, stdout, problems[0] = os.Pipe()
+	p.errors, stderr, problems[1] = os.Pipe()
+	defer closeAll(stdout, stderr)
 	err := errors.Join(problems[:]...)
 	if err == nil {
-		p.command.Stdin, p.command.Stdout, p.command.Stderr = stdin, stdout, stderr
+		p.command.Stdout, p.command.Stderr = stdout, stderr
 		p.group, p.exited, err = startGroup(p.command)
 	}
 	return err
 }
 
-func (p *process) closePipes() { closeAll(p.input, p.output, p.errors) }
+func (p *process) closePipes() { closeAll(p.output, p.errors) }
 
 // closeAll closes files, which may be nil or closed.
 func closeAll(files ...*os.File) {
@@ -71,17 +75,13 @@ func closeAll(files ...*os.File) {
 	}
 }
 
-// exchange writes the input and reads all output, in the background.
-func (p *process) exchange(input []byte, maxOutput int) {
+// readOutput reads all output, in the background.
+func (p *process) readOutput(maxOutput int) {
 	p.stdout.maxHead = maxOutput
 	var readers sync.WaitGroup
 	readers.Go(func() { _, _ = io.Copy(&p.stdout, p.output) }) // an error means that the pipe is closed
 	readers.Go(func() { _, _ = io.Copy(&p.stderr, p.errors) })
 	p.drained = inBackground(readers.Wait)
-	p.written = inBackground(func() {
-		_, _ = p.input.Write(input) // a program need not read
-		_ = p.input.Close()
-	})
 }
 
 // wait waits for the end of the first process and of the output, or for that of ctx. exit continues a sentence that
@@ -90,9 +90,6 @@ func (p *process) wait(ctx context.Context) (exit, reason error) {
 	select {
 	case <-p.exited:
 	case <-ctx.Done():
-		if !isClosed(p.written) {
-			return nil, fmt.Errorf("%w, and it has not read its input", context.Cause(ctx))
-		}
 		return nil, context.Cause(ctx)
 	}
 	isHeld := isStillOpen(ctx, p.drained)

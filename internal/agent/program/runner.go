@@ -184,11 +184,11 @@ func (r *Runner) add(p Program, job Job) (*Run, error) {
 	if r.open.Err() != nil {
 		return nil, fmt.Errorf("the program %v has not started: %w", p, ErrStopping)
 	}
-	started, err := start(p, environment(os.Environ(), r.cfg, job.Variables))
+	started, err := start(p, environment(os.Environ(), r.cfg, job.Variables), job.Input)
 	if err != nil {
 		return nil, err
 	}
-	started.exchange(job.Input, cmp.Or(job.MaxOutput, DefaultMaxOutput))
+	started.readOutput(cmp.Or(job.MaxOutput, DefaultMaxOutput))
 	run := newRun(p, started, cmp.Or(r.cfg.Grace, settings.DefaultProgramGrace))
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -98,8 +99,25 @@ func TestEachEndHasCauseAndLeavesNoChild(t *testing.T) {
 
 func TestProgramThatHangsIsStopped(t *testing.T) {
 	testenv.Long(t)
-	_, err := NewRunner(Config{Grace: testenv.Hung}).Run(testenv.Context(t), script(t, "exec sleep 200"), Job{Input: make([]byte, 4<<20), Timeout: time.Millisecond})
-	requireCause(t, err, "was stopped: it did not exit within 1ms, and it has not read its input")
+	_, err := NewRunner(Config{Grace: testenv.Hung}).Run(testenv.Context(t), script(t, "exec sleep 200"), Job{Timeout: time.Millisecond})
+	requireCause(t, err, "was stopped: it did not exit within 1ms")
+}
+
+// After the start, the test does no more for the program than an agent that has been killed.
+func TestProgramGetsItsWholeInputWithoutTheAgent(t *testing.T) {
+	testenv.Long(t)
+	const size = 1 << 20 // more than a pipe holds
+	p := script(t, "wc -c >size")
+	started, err := start(p, os.Environ(), make([]byte, size))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer started.group.release()
+	started.closePipes()
+	testenv.Receive(t, "the end of the program", started.exited)
+	if got, err := os.ReadFile(filepath.Join(p.dir, "size")); strings.TrimSpace(string(got)) != strconv.Itoa(size) {
+		t.Errorf("the program has read %s bytes of %d: %v", got, size, err)
+	}
 }
 
 func TestScriptWithoutInterpreterHasRemedy(t *testing.T) {
