@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/eventlog"
@@ -104,7 +105,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // openError makes the error from opening a transport say where it comes from. The prefix of a built-in transport
 // already does, and tells which of several has failed.
 func (c Config) openError(err error) error {
-	if name, _, _ := strings.Cut(err.Error(), ": "); name == "udp" || name == "quic" || name == "tcp" || name == "memory" {
+	if _, isBuiltIn := errors.AsType[*setting.TransportError](err); isBuiltIn {
 		return err
 	}
 	field := "Transport"
@@ -147,7 +148,7 @@ func (c Config) resolver() (discovery.Resolver, error) {
 	seeds, err := discovery.Seeds(c.Seeds...)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("hearsay: Seeds: %w", errortext.Cause(err))
+		return nil, fmt.Errorf("hearsay: %w", setting.Errorf("{Seeds}: %w", errortext.Cause(err)))
 	case c.Resolver == nil:
 		return seeds, nil
 	case len(c.Seeds) == 0:
@@ -188,7 +189,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	n.core.SetClocks(n.clocks)
 	n.quarantines.Restore(cfg.files(), log, n.core.Coordinator)
 	if n.metadata, err = cfg.metadata(); err != nil {
-		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", errortext.Cause(err))
+		return nil, fmt.Errorf("hearsay: %w", setting.Errorf("{Roles}, {Labels} and {AppVersion}: %w", errortext.Cause(err)))
 	}
 	n.events = gossiper.NewStream(n.core.Coordinator.View())
 	n.gossiper, err = gossiper.New(gossiper.Config{

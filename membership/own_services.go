@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/state"
 )
@@ -114,7 +115,8 @@ func (c Config) validateServiceListSize() error {
 	c.chooseRecordedServices()
 	value, isNeeded := c.serviceList()
 	if size := len(value) + state.SlotOverhead; isNeeded && size > c.StateBudget {
-		return fmt.Errorf("membership: Config.StateBudget: the services alone take %d bytes, but the budget is %d: raise it", size, c.StateBudget)
+		return fmt.Errorf("membership: %w",
+			setting.Errorf("{StateBudget}: the services alone take %d bytes, but the budget is %d: raise it", size, c.StateBudget))
 	}
 	return nil
 }

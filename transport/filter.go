@@ -2,8 +2,9 @@ package transport
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // Filter permits or excludes addresses. A transport drops each datagram from an
@@ -56,11 +57,11 @@ func validatePrefixes(field string, prefixes []netip.Prefix) error {
 	for i, prefix := range prefixes {
 		switch {
 		case !prefix.IsValid():
-			problems = append(problems, fmt.Errorf("%s[%d] is not a prefix: write it like 10.0.0.0/8 or fd00::/8", field, i))
+			problems = append(problems, setting.Errorf("{"+field+"}[%d] is not a prefix: write it like 10.0.0.0/8 or fd00::/8", i))
 		case prefix.Addr().Is4In6():
-			problems = append(problems, fmt.Errorf("%s[%d] = %v matches no address: write IPv4 prefixes without ::ffff:", field, i, prefix))
+			problems = append(problems, setting.Errorf("{"+field+"}[%d] = %v matches no address: write IPv4 prefixes without ::ffff:", i, prefix))
 		case prefix != prefix.Masked():
-			problems = append(problems, fmt.Errorf("%s[%d] = %v has address bits after its length: write %v", field, i, prefix, prefix.Masked()))
+			problems = append(problems, setting.Errorf("{"+field+"}[%d] = %v has address bits after its length: write %v", i, prefix, prefix.Masked()))
 		}
 	}
 	return errors.Join(problems...)

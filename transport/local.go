@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/release"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 const (
@@ -61,10 +62,10 @@ func (l LocalNode) Validate() error {
 	filled := l.WithDefaults()
 	var problems []error
 	if n := len(l.NodeID); n < 1 || n > MaxNameBytes {
-		problems = append(problems, fmt.Errorf("NodeID has %d bytes: give 1 to %d", n, MaxNameBytes))
+		problems = append(problems, setting.Errorf("{NodeID} has %d bytes: give 1 to %d", n, MaxNameBytes))
 	}
 	if n := len(l.Cluster); n < 1 || n > MaxNameBytes {
-		problems = append(problems, fmt.Errorf("Cluster has %d bytes: give 1 to %d", n, MaxNameBytes))
+		problems = append(problems, setting.Errorf("{Cluster} has %d bytes: give 1 to %d", n, MaxNameBytes))
 	}
 	if filled.WireMax > wireVersionLimit {
 		problems = append(problems, fmt.Errorf("WireMax = %d: give at most %d", filled.WireMax, wireVersionLimit))

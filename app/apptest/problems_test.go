@@ -169,18 +169,16 @@ func TestEachFaultIsOneProblemOnItsSubjectWhileItLasts(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := openShop(t, 1)
 			problem := regexp.MustCompile("^" + test.problem + "$")
-			// watch asks for some time. The problem must be absent or present from a time on. There is never another one, except that
-			// the map may still be catching up just after the end.
+			// watch asks for some time. The problem must be absent or present from a time on, and there is never a second one.
 			watch := func(duration, from time.Duration, want int) (text string) {
 				t.Helper()
 				for began := s.Now(); s.Now() < began+duration; must(t, s.Run(time.Second)) {
 					askedAfter := s.Now() - began
 					var found []string
 					found, text = s.doctor(s.n0)
-					if want == 0 && askedAfter < from {
-						found = slices.DeleteFunc(found, func(p string) bool { return strings.HasSuffix(p, " map carts-0") })
-					}
-					isWrong := len(found) > 1 || len(found) == 1 && !problem.MatchString(found[0])
+					// The last stage of a repair is that the member's replicas catch up.
+					isCatchingUp := want == 0 && slices.Equal(found, []string{"shard_below_copies map carts-0"})
+					isWrong := len(found) > 1 || len(found) == 1 && !problem.MatchString(found[0]) && !isCatchingUp
 					if isWrong || askedAfter >= from && len(found) != want || losesData.MatchString(text) {
 						t.Fatalf("after %v, n0 finds %q, want %d of %q: %s", askedAfter, found, want, problem, text)
 					}

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -17,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/dns"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
@@ -54,7 +54,7 @@ func (*dnsPart) logNames(c *daemon.Config) {
 
 func (p *dnsPart) open(ctx context.Context, h daemon.Host) (_ io.Closer, err error) {
 	if p.sockets, err = dns.Listen(ctx, dns.Network{ListenPacket: h.ListenPacket, Listen: h.ListenPublic}, p.DNS); err != nil {
-		return nil, fmt.Errorf("-dns: %w: %s", err, dnsRemedy(p.DNS, err))
+		return nil, setting.Errorf("{-dns}: %w: %s", err, dnsRemedy(p.DNS, err))
 	}
 	return p.sockets, nil
 }

@@ -2,12 +2,12 @@ package agent
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // handlersPart is the part of the agent for the handlers of calls.
@@ -21,12 +21,12 @@ func (p *handlersPart) Prepare(c *daemon.Config) (err error) {
 	s := c.Agent.Handlers
 	if len(s.List) > 0 {
 		if err := handlers.CheckNode(c.Node); err != nil {
-			return fmt.Errorf("agent.handlers: %w", err)
+			return setting.Errorf("{agent.handlers}: %w", err)
 		}
 	}
 	if s.Schema != "" {
 		if p.schema, err = messages.Load(s.Schema); err != nil {
-			return fmt.Errorf("agent.schema: %w", err)
+			return setting.Errorf("{agent.schema}: %w", err)
 		}
 	}
 	p.dataDir = c.Files.DataDir

@@ -7,6 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/hooks"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 const hooksKey = "agent.on_event"
@@ -47,7 +48,7 @@ func readHooks[E any](c *daemon.Config, key string, entries []E, newHook func(E,
 			err = programProblems(c, key, hook.Check())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)
+			return nil, setting.Wrap(origin.Label, fmt.Errorf("entry %d: %w", i+1, err))
 		}
 		all = append(all, hook)
 	}

@@ -3,11 +3,11 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
 	"github.com/hearsay-gossip/hearsay/internal/agent/hooks"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 const keyHooksKey = "agent.on_key"
@@ -30,7 +30,7 @@ func (p *keyHooksPart) Prepare(c *daemon.Config) (err error) {
 
 func (p *keyHooksPart) read(c *daemon.Config) ([]hooks.Hook, error) {
 	if len(c.Agent.Hooks.OnKey) > 0 && p.refusal != nil {
-		return nil, fmt.Errorf("%s: %w", keyHooksKey, p.refusal)
+		return nil, setting.Wrap(keyHooksKey, p.refusal)
 	}
 	return readHooks(c, keyHooksKey, c.Agent.Hooks.OnKey, hooks.NewForKeys)
 }

@@ -2,9 +2,9 @@ package agent
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 )
 
@@ -15,7 +15,7 @@ type publisherPart struct{ isOn bool }
 func (p *publisherPart) Prepare(c *daemon.Config) error {
 	p.isOn = c.Agent.IsPublisher
 	if p.isOn && c.Node.Observer {
-		return errors.New("agent.publisher: an observer is not a member and cannot publish: remove this setting, or the setting observer")
+		return setting.Errorf("{agent.publisher}: an observer is not a member and cannot publish: remove this setting, or the setting observer")
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/checks"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/publishing"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 const checksKey = "agent.checks"
@@ -34,13 +34,13 @@ func (p *servicePart) Prepare(c *daemon.Config) (err error) {
 	}
 	path := c.Files.Changes
 	if path != "" && c.Node.Observer {
-		return errors.New("agent.changes_file: an observer publishes nothing: omit the file, or the observer setting")
+		return setting.Errorf("{agent.changes_file}: an observer publishes nothing: omit the file, or the observer setting")
 	}
 	if err := c.Files.CheckPlace(path); err != nil {
-		return fmt.Errorf("agent.changes_file: %w", err)
+		return setting.Errorf("{agent.changes_file}: %w", err)
 	}
 	if p.publisher, err = publishing.Open(path, c.Node, c.Log); err != nil {
-		return fmt.Errorf("agent.changes_file: %w", err)
+		return setting.Errorf("{agent.changes_file}: %w", err)
 	}
 	p.first = p.withReported(checks.FirstHealth(p.checks, p.publisher.Renewals()))
 	c.Node.Health, c.Node.ServiceHealth = p.first.Split()
@@ -66,7 +66,7 @@ func checksOf(c *daemon.Config) ([]checks.Check, error) {
 
 func (p *servicePart) Start(_ context.Context, r *daemon.Running) error {
 	if err := p.publisher.Start(r.Node); err != nil {
-		return daemon.InvalidConfig(fmt.Errorf("agent.changes_file: %w", err))
+		return daemon.InvalidConfig(setting.Errorf("{agent.changes_file}: %w", err))
 	}
 	p.monitor = checks.Start(checks.Config{
 		Node: r.Node, Checks: p.checks, First: p.first, Saved: p.publisher.Renewals(), Save: p.publisher.SaveRenewals,

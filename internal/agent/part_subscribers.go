@@ -8,6 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/subscribers"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 const subscribersKey = "agent.on_message"
@@ -32,7 +33,7 @@ func (p *subscribersPart) Prepare(c *daemon.Config) (err error) {
 
 func (p *subscribersPart) read(c *daemon.Config) (all []subscribers.Subscriber, _ error) {
 	if len(c.Agent.Subscribers) > 0 && p.refusal != nil {
-		return nil, fmt.Errorf("%s: %w", subscribersKey, p.refusal)
+		return nil, setting.Wrap(subscribersKey, p.refusal)
 	}
 	for i, entry := range c.Agent.Subscribers {
 		origin := c.OriginOf(subscribersKey)(i)
@@ -41,7 +42,7 @@ func (p *subscribersPart) read(c *daemon.Config) (all []subscribers.Subscriber, 
 			err = programProblems(c, subscribersKey, subscriber.Check())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)
+			return nil, setting.Wrap(origin.Label, fmt.Errorf("entry %d: %w", i+1, err))
 		}
 		all = append(all, subscriber)
 	}

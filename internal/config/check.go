@@ -1,15 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // check reports missing settings, and the problems that the packages behind the
@@ -62,70 +62,42 @@ func (r *reader) checkTransport(name, transport string) {
 	}
 }
 
-// reportPackage reports the error of a package's Validate. Its problems name Go
-// fields. reportPackage finds the setting of each field and reports the problem
-// at its place. It skips settings with an earlier problem.
+// reportPackage reports the error of a package's Validate. It reports the problem of a Go field at the place of its setting,
+// unless that has an earlier problem.
 func (r *reader) reportPackage(name, section string, err error) {
-	for _, problem := range flatten(err) {
-		text := problem.Error()
-		row, message, found := r.settingOf(section, text)
-		if !found {
-			r.report(Problem{Source: name, Field: section}, text)
-			continue
+	if _, namesField := errors.AsType[*setting.Error](err); !namesField {
+		if err != nil {
+			r.report(Problem{Source: name, Field: section}, err.Error())
 		}
-		at, isSet := r.places[row.key]
-		if at.isReported {
-			continue
+		return
+	}
+	problem, isOne := err.(*setting.Error)
+	if !isOne {
+		for _, cause := range setting.Causes(err) {
+			r.reportPackage(name, section, cause)
 		}
-		if !isSet {
-			at.Problem = Problem{Source: name, Field: row.key}
-		}
-		message = notation.RenameFields(message, r.keysByField(section))
-		if sources := sourcesOf(at.entries); len(sources) > 0 && sources[0] != at.where() {
-			message += " (the entries are from " + at.source() + ")"
-		}
-		r.reportSetting(row.key, at.Problem, message)
+		return
 	}
-}
-
-// flatten returns the single errors of joined errors, also if the joined error
-// is wrapped.
-func flatten(err error) []error {
-	if err == nil {
-		return nil
+	i := slices.IndexFunc(r.table, func(row Setting) bool {
+		return row.section() == section && notation.GoField(row.key) == problem.Setting
+	})
+	if i < 0 {
+		r.report(Problem{Source: name, Field: section}, problem.Error())
+		return
 	}
-	if wrapped := errors.Unwrap(err); wrapped != nil && strings.Contains(err.Error(), "\n") {
-		return flatten(wrapped)
+	key, keys := r.table[i].key, r.keysByField(section)
+	at, isSet := r.places[key]
+	if at.isReported {
+		return
 	}
-	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok {
-		return []error{err}
+	if !isSet {
+		at.Problem = Problem{Source: name, Field: key}
 	}
-	var all []error
-	for _, part := range joined.Unwrap() {
-		all = append(all, flatten(part)...)
+	message := problem.Predicate(func(field string) string { return cmp.Or(keys[field], field) })
+	if sources := sourcesOf(at.entries); len(sources) > 0 && sources[0] != at.where() {
+		message += " (the entries are from " + at.source() + ")"
 	}
-	return all
-}
-
-// settingOf returns the setting whose Go field the text names first, and the
-// text after the name.
-func (r *reader) settingOf(section, text string) (Setting, string, bool) {
-	var best Setting
-	first, end := len(text), 0
-	for _, row := range r.table {
-		if row.section() != section {
-			continue
-		}
-		if at := row.goField().FindStringIndex(text); at != nil && at[0] < first {
-			best, first, end = row, at[0], at[1]
-		}
-	}
-	rest := strings.TrimSpace(strings.TrimLeft(text[end:], ": "))
-	if after, ok := strings.CutPrefix(rest, "= "); ok {
-		rest = "is " + after
-	}
-	return best, rest, end > 0
+	r.reportSetting(key, at.Problem, message)
 }
 
 // keysByField maps the Go fields of a section to their settings.
@@ -137,12 +109,6 @@ func (r *reader) keysByField(section string) map[string]string {
 		}
 	}
 	return keys
-}
-
-// goField matches the name of the setting's Go field as a word:
-// MaxDatagramBytes for udp.max_datagram_bytes.
-func (s Setting) goField() *regexp.Regexp {
-	return regexp.MustCompile(`\b` + notation.GoField(s.key) + `\b`)
 }
 
 // lowerFirst returns a sentence with a small first letter, unless its first

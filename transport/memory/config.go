@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -71,14 +72,14 @@ func (c NetworkConfig) Validate() error {
 		problems = append(problems, fmt.Errorf("Name has %d bytes: give 1 to %d", len(c.Name), transport.MaxNameBytes))
 	}
 	if filled.DatagramBudget < minDatagramBudget || filled.DatagramBudget > filled.MaxEnvelopeBytes {
-		problems = append(problems, fmt.Errorf("DatagramBudget = %d: give %d to MaxEnvelopeBytes (%d)",
+		problems = append(problems, setting.Errorf("{DatagramBudget} = %d: give %d to {MaxEnvelopeBytes} (%d)",
 			c.DatagramBudget, minDatagramBudget, filled.MaxEnvelopeBytes))
 	}
 	if filled.MaxEnvelopeBytes > bounds.MaxMemoryEnvelopeBytes {
-		problems = append(problems, fmt.Errorf("MaxEnvelopeBytes = %d: give at most %d", c.MaxEnvelopeBytes, bounds.MaxMemoryEnvelopeBytes))
+		problems = append(problems, setting.Errorf("{MaxEnvelopeBytes} = %d: give at most %d", c.MaxEnvelopeBytes, bounds.MaxMemoryEnvelopeBytes))
 	}
 	if filled.QueueEnvelopes < 1 || filled.QueueEnvelopes > bounds.MaxMemoryQueueEnvelopes {
-		problems = append(problems, fmt.Errorf("QueueEnvelopes = %d: give 1 to %d", c.QueueEnvelopes, bounds.MaxMemoryQueueEnvelopes))
+		problems = append(problems, setting.Errorf("{QueueEnvelopes} = %d: give 1 to %d", c.QueueEnvelopes, bounds.MaxMemoryQueueEnvelopes))
 	}
 	return errors.Join(problems...)
 }
@@ -120,18 +121,18 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	}
 	if c.Address != (netip.AddrPort{}) {
 		if _, err := transport.CanonicalTarget(c.Address); err != nil {
-			problems = append(problems, fmt.Errorf("Address = %v: give an address with a port at which peers can reach the node, or leave it empty", c.Address))
+			problems = append(problems, setting.Errorf("{Address} = %v: give an address with a port at which peers can reach the node, or leave it empty", c.Address))
 		}
 	}
 	problems = append(problems, c.Filter.Validate(), local.Validate())
 	if err := errors.Join(problems...); err != nil {
-		return nil, fmt.Errorf("memory: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	inbox, err := transport.NewInbox(transport.InboxConfig{
 		Slots: c.InboxSlots, MaxEnvelopeBytes: c.Network.config.MaxEnvelopeBytes, OnReady: local.OnReady,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("memory: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	t := &Transport{network: c.Network, local: local.WithDefaults(), filter: c.Filter, inbox: inbox}
 	if err := c.Network.attach(t, c.Address); err != nil {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // Jitter is the distribution of a link's random delay.
@@ -48,19 +50,19 @@ type Link struct {
 func (l Link) Validate() error {
 	var problems []error
 	if l.Latency < 0 {
-		problems = append(problems, fmt.Errorf("Latency = %v: give 0 or more", l.Latency))
+		problems = append(problems, setting.Errorf("{Latency} = %v: give 0 or more", l.Latency))
 	}
 	if l.Spread < 0 {
-		problems = append(problems, fmt.Errorf("Spread = %v: give 0 or more", l.Spread))
+		problems = append(problems, setting.Errorf("{Spread} = %v: give 0 or more", l.Spread))
 	}
 	if l.Jitter > JitterExponential {
 		problems = append(problems, fmt.Errorf("Jitter = %d: give JitterUniform or JitterExponential", l.Jitter))
 	}
 	if !isProbability(l.Loss) {
-		problems = append(problems, fmt.Errorf("Loss = %v: give a probability from 0 to 1", l.Loss))
+		problems = append(problems, setting.Errorf("{Loss} = %v: give a probability from 0 to 1", l.Loss))
 	}
 	if !isProbability(l.Duplicate) {
-		problems = append(problems, fmt.Errorf("Duplicate = %v: give a probability from 0 to 1", l.Duplicate))
+		problems = append(problems, setting.Errorf("{Duplicate} = %v: give a probability from 0 to 1", l.Duplicate))
 	}
 	return errors.Join(problems...)
 }

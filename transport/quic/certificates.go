@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
@@ -24,7 +25,9 @@ type CertificateError = certs.CertificateError
 
 // CheckFiles returns the error that Open would return for the certificates and the key of a node, and
 // logs its warnings if the node has a logger. hearsay.Config.CheckFiles calls it.
-func (c Config) CheckFiles(node transport.LocalNode) error { return c.certificates().CheckFiles(node) }
+func (c Config) CheckFiles(node transport.LocalNode) error {
+	return setting.OfTransport(NetworkName, c.certificates().CheckFiles(node))
+}
 
 func (c Config) certificates() certs.Config {
 	return certs.Config{Network: NetworkName, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, CRLFile: c.CRLFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}

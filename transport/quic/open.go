@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -12,6 +11,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"
@@ -33,28 +33,28 @@ var _ transport.Opener = Config{}
 // syscall.EADDRINUSE.
 func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	if err := errors.Join(c.Validate(), local.Validate()); err != nil {
-		return nil, fmt.Errorf("quic: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	c, local = c.withDefaults(), local.WithDefaults()
 	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", NetworkName)
 	store, err := certs.Open(c.certificates(), local, local.Logger)
 	if err != nil {
-		return nil, fmt.Errorf("quic: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	resetKey, err := deriveResetKey(store.PrivateKey(), local.NodeID)
 	if err != nil {
-		return nil, fmt.Errorf("quic: KeyFile %s: %w", c.KeyFile, err)
+		return nil, setting.OfTransport(NetworkName, setting.Errorf("{KeyFile} %s: %w", c.KeyFile, err))
 	}
 	inbox, err := transport.NewInbox(transport.InboxConfig{
 		Slots: c.InboxSlots, MaxEnvelopeBytes: c.MaxEnvelopeBytes, OnReady: local.OnReady,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("quic: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	conn := c.Conn
 	if conn == nil {
 		if conn, err = listenUDP(c.Listen); err != nil {
-			return nil, fmt.Errorf("quic: %w", err)
+			return nil, setting.OfTransport(NetworkName, err)
 		}
 	}
 	bound := addrPort(conn.LocalAddr()) // Validate has checked that of Conn
@@ -82,7 +82,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		if c.Conn == nil {
 			err = errors.Join(err, conn.Close())
 		}
-		return nil, fmt.Errorf("quic: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	return n, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
@@ -22,7 +23,7 @@ func (c Config) Validate() error {
 	}
 	switch {
 	case c.Conn != nil && c.Listen.IsValid():
-		add(fmt.Errorf("Listen = %v and Conn are both set: remove one", c.Listen))
+		add(setting.Errorf("{Listen} = %v and Conn are both set: remove one", c.Listen))
 	case c.Conn != nil:
 		_, err := localAddress(c.Conn)
 		add(err)

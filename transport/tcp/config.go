@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
@@ -91,9 +92,9 @@ func (c Config) Validate() error {
 	if !c.Insecure {
 		problems = append(problems, c.certificates().Validate()...)
 	} else if c.CertFile != "" || c.KeyFile != "" || c.CAFile != "" || c.PostQuantum {
-		problems = append(problems, errors.New("Insecure turns TLS off: remove it, or remove CertFile, KeyFile, CAFile and PostQuantum"))
+		problems = append(problems, setting.Errorf("{Insecure} turns TLS off: remove it, or remove {CertFile}, {KeyFile}, {CAFile} and {PostQuantum}"))
 	} else if c.CRLFile != "" {
-		problems = append(problems, errors.New("Insecure turns TLS off, so no peer is revoked: remove it, or remove CRLFile"))
+		problems = append(problems, setting.Errorf("{Insecure} turns TLS off, so no peer is revoked: remove it, or remove {CRLFile}"))
 	}
 	if err := c.Filter.Validate(); err != nil {
 		problems = append(problems, fmt.Errorf("Filter: %w", err))
@@ -113,7 +114,7 @@ func (c Config) validateSocket() error {
 	case c.Listener == nil:
 		return bind.Validate(c.Listen)
 	case c.Listen.IsValid():
-		return fmt.Errorf("Listen = %v and Listener are both set: remove one", c.Listen)
+		return setting.Errorf("{Listen} = %v and Listener are both set: remove one", c.Listen)
 	case !addrPort(c.Listener.Addr()).IsValid():
 		return fmt.Errorf("Listener has the address %v: give one with a *net.TCPAddr", c.Listener.Addr())
 	}
@@ -126,7 +127,7 @@ func (c Config) CheckFiles(node transport.LocalNode) error {
 	if c.Insecure {
 		return nil
 	}
-	return c.certificates().CheckFiles(node)
+	return setting.OfTransport(NetworkName, c.certificates().CheckFiles(node))
 }
 
 func (c Config) certificates() certs.Config {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
@@ -72,12 +72,12 @@ var _ transport.Opener = Config{}
 // or the system's error about the socket, such as syscall.EADDRINUSE.
 func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	if err := errors.Join(c.Validate(), local.Validate()); err != nil {
-		return nil, fmt.Errorf("tcp: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", NetworkName)
 	n, err := open(c.withDefaults(), local.WithDefaults())
 	if err != nil {
-		return nil, fmt.Errorf("tcp: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	return n, nil
 }
@@ -102,7 +102,7 @@ func open(c Config, local transport.LocalNode) (n *network, err error) {
 	}
 	if n.listener == nil {
 		if n.listener, err = bind.TCP(c.Listen); lacksFiles(err) {
-			return nil, fmt.Errorf("Listen = %v: %w: %s", c.Listen, err, raiseFileLimit)
+			return nil, setting.Errorf("{Listen} = %v: %w: %s", c.Listen, err, raiseFileLimit)
 		} else if err != nil {
 			return nil, bind.Explain(c.Listen, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
@@ -140,19 +141,19 @@ func (c Config) Validate() error {
 	var problems []error
 	if c.Conn != nil {
 		if c.Listen.IsValid() {
-			problems = append(problems, fmt.Errorf("Listen = %v and Conn are both set: remove one", c.Listen))
+			problems = append(problems, setting.Errorf("{Listen} = %v and Conn are both set: remove one", c.Listen))
 		}
 		if _, ok := socket.LocalAddress(c.Conn); !ok {
 			problems = append(problems, fmt.Errorf("Conn is bound to %T %[1]v: give a connection whose LocalAddr is a *net.UDPAddr", c.Conn.LocalAddr()))
 		}
 	} else if !c.Listen.IsValid() {
-		problems = append(problems, errors.New("Listen is not set: give the address to bind, such as [::]:7946 for all addresses of this host"))
+		problems = append(problems, setting.Errorf("{Listen} is not set: give the address to bind, such as [::]:7946 for all addresses of this host"))
 	} else if c.Listen.Addr().Unmap().IsMulticast() {
-		problems = append(problems, fmt.Errorf("Listen = %v is a multicast address: give an address of this host", c.Listen))
+		problems = append(problems, setting.Errorf("{Listen} = %v is a multicast address: give an address of this host", c.Listen))
 	}
 	problems = append(problems, c.validateKeys())
 	if d := filled.ReloadInterval; d < bounds.MinReloadInterval || d > bounds.MaxReloadInterval {
-		problems = append(problems, fmt.Errorf("ReloadInterval = %v: give %v to %v, or 0 for %v",
+		problems = append(problems, setting.Errorf("{ReloadInterval} = %v: give %v to %v, or 0 for %v",
 			d, bounds.MinReloadInterval, bounds.MaxReloadInterval, DefaultReloadInterval))
 	}
 	for _, field := range []struct {
@@ -169,11 +170,11 @@ func (c Config) Validate() error {
 		{"WriteBufferBytes", c.WriteBufferBytes, filled.WriteBufferBytes, bounds.MinUDPBufferBytes, bounds.MaxUDPBufferBytes},
 	} {
 		if field.value < field.lo || field.value > field.hi {
-			problems = append(problems, fmt.Errorf("%s = %d: give %d to %d, or 0 for the default", field.name, field.given, field.lo, field.hi))
+			problems = append(problems, setting.Errorf("{"+field.name+"} = %d: give %d to %d", field.given, field.lo, field.hi))
 		}
 	}
 	if least := 2 * filled.MaxDatagramBytes; c.JumboBytes != 0 && (c.JumboBytes < least || c.JumboBytes > bounds.MaxUDPJumboBytes) {
-		problems = append(problems, fmt.Errorf("JumboBytes = %d: give %d to %d, or 0 for none",
+		problems = append(problems, setting.Errorf("{JumboBytes} = %d: give %d to %d, or 0 for none",
 			c.JumboBytes, least, bounds.MaxUDPJumboBytes))
 	}
 	if err := c.Filter.Validate(); err != nil {
@@ -187,23 +188,23 @@ func (c Config) Validate() error {
 func (c Config) validateKeys() error {
 	switch {
 	case !slices.Contains([]Plaintext{"", PlaintextSend, PlaintextAccept, PlaintextRefuse}, c.Plaintext):
-		return fmt.Errorf("Plaintext = %q: give %q, %q or %q", c.Plaintext, PlaintextSend, PlaintextAccept, PlaintextRefuse)
+		return setting.Errorf("{Plaintext} = %q: give %q, %q or %q", c.Plaintext, PlaintextSend, PlaintextAccept, PlaintextRefuse)
 	case c.KeyFile != "" && c.Keys != nil:
-		return errors.New("KeyFile and Keys are both set: remove one")
+		return setting.Errorf("{KeyFile} and Keys are both set: remove one")
 	case c.Insecure && (c.KeyFile != "" || c.Keys != nil):
-		return errors.New("Insecure is set and there are keys: remove one of them; " +
-			"to encrypt a running plaintext cluster, remove Insecure and begin with Plaintext = \"send\"")
+		return setting.Errorf("{Insecure} is set and there are keys: remove one of them; " +
+			"to encrypt a running plaintext cluster, remove {Insecure} and begin with {Plaintext} = \"send\"")
 	case c.Insecure && c.Plaintext != "":
-		return errors.New("Plaintext is set without keys: replace Insecure by the cluster's keys, or remove Plaintext")
+		return setting.Errorf("{Plaintext} is set without keys: replace {Insecure} by the cluster's keys, or remove {Plaintext}")
 	case c.Keys != nil && c.Keys.isEmpty():
 		return fmt.Errorf("Keys: %w: create the keyring with NewKeyring", ErrNoKey)
 	case c.usesUserKey() && c.Plaintext != "":
-		return errors.New("Plaintext is set without keys: give the cluster's keys in KeyFile, or remove Plaintext")
+		return setting.Errorf("{Plaintext} is set without keys: give the cluster's keys in {KeyFile}, or remove {Plaintext}")
 	case c.Insecure, c.KeyFile != "", c.Keys != nil, c.usesUserKey():
 		return nil
 	}
-	return fmt.Errorf("KeyFile is not set: %w: give the file with the cluster's keys, which \"hearsay keygen -file FILE\" creates, "+
-		"or set insecure: true (Config.Insecure) to use plaintext on a network that you trust", ErrNoKey)
+	return setting.Errorf("{KeyFile} is not set: %w: give the file with the cluster's keys, which \"hearsay keygen -file FILE\" creates, "+
+		"or set {Insecure} to true to use plaintext on a network that you trust", ErrNoKey)
 }
 
 func (c Config) withDefaults() Config {

@@ -56,7 +56,7 @@ func ExampleConfig_Open_withoutKey() {
 		Open(transport.LocalNode{NodeID: "alice", Cluster: "example"})
 	fmt.Println(err)
 	// Output:
-	// udp: KeyFile is not set: no key: give the file with the cluster's keys, which "hearsay keygen -file FILE" creates, or set insecure: true (Config.Insecure) to use plaintext on a network that you trust
+	// udp: KeyFile is not set: no key: give the file with the cluster's keys, which "hearsay keygen -file FILE" creates, or set Insecure to true to use plaintext on a network that you trust
 }
 
 // To replace a key, complete each step on every node before the next step.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -102,5 +103,8 @@ func (c Config) CheckFiles(node transport.LocalNode) error {
 	if file, err := os.Stat(c.KeyFile); err == nil && node.Logger != nil {
 		secretfile.WarnIfOpen(node.Logger, c.KeyFile, file.Mode())
 	}
-	return new(Keyring).Load(c.KeyFile)
+	if err := new(Keyring).Load(c.KeyFile); err != nil {
+		return setting.OfTransport(NetworkName, setting.Wrap("KeyFile", err))
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"syscall"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
@@ -22,11 +23,11 @@ import (
 // Config.KeyFile is set.
 func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	if err := errors.Join(c.Validate(), local.Validate()); err != nil {
-		return nil, fmt.Errorf("udp: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	t, err := c.withDefaults().open(local.WithDefaults(), socket.New)
 	if err != nil {
-		return nil, fmt.Errorf("udp: %w", err)
+		return nil, setting.OfTransport(NetworkName, err)
 	}
 	return t, nil
 }
@@ -109,7 +110,7 @@ func (c Config) format(local transport.LocalNode, logger *slog.Logger) (frame.Fo
 	}
 	file, err := openKeyFile(c.KeyFile, logger)
 	if err != nil {
-		return nil, nil, fmt.Errorf("KeyFile: %w", err)
+		return nil, nil, setting.Errorf("{KeyFile}: %w", err)
 	}
 	return c.formatWithKeys(local, file.keys), file, nil
 }
@@ -134,13 +135,13 @@ func (c Config) connection() (net.PacketConn, error) {
 	case err == nil:
 		return conn, nil
 	case socket.IsAddressInUse(err):
-		err = fmt.Errorf("Listen = %v: the port is in use: stop the other process, or choose another port (0 lets the system choose): %w", c.Listen, err)
+		err = setting.Errorf("{Listen} = %v: the port is in use: stop the other process, or choose another port (0 lets the system choose): %w", c.Listen, err)
 	case oserror.Is(err, syscall.EADDRNOTAVAIL):
-		err = fmt.Errorf("Listen = %v: this host does not have the address: give one of its addresses, or [::]:%d for all of them: %w", c.Listen, c.Listen.Port(), err)
+		err = setting.Errorf("{Listen} = %v: this host does not have the address: give one of its addresses, or [::]:%d for all of them: %w", c.Listen, c.Listen.Port(), err)
 	case oserror.Is(err, syscall.EACCES):
-		err = fmt.Errorf("Listen = %v: not permitted: choose a port above 1023, or grant the privilege: %w", c.Listen, err)
+		err = setting.Errorf("{Listen} = %v: not permitted: choose a port above 1023, or grant the privilege: %w", c.Listen, err)
 	default:
-		err = fmt.Errorf("Listen = %v: %w", c.Listen, err)
+		err = setting.Errorf("{Listen} = %v: %w", c.Listen, err)
 	}
 	return nil, err
 }

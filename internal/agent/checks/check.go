@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/publishing"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // The states of a check.
@@ -42,7 +43,7 @@ func Prepare(all []settings.Check, originOf func(int) settings.Origin) (checks [
 		c := Check{s, originOf(i).Directory}
 		checks = append(checks, c)
 		if problem := c.checkFiles(); problem != nil {
-			err = errors.Join(err, fmt.Errorf("%s: the check %s: %w", originOf(i).Label, s.Name, problem))
+			err = errors.Join(err, setting.Wrap(originOf(i).Label, fmt.Errorf("the check %s: %w", s.Name, problem)))
 		}
 	}
 	return checks, err

@@ -13,11 +13,10 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // CheckOptions are the flags of a check.
@@ -87,7 +86,7 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 		return nil, err
 	}
 	cfg := c.Node
-	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), c.HostProblem(checkWritable("data_dir", c.Files.DataDir), "data_dir")}
+	problems := []error{cfg.CheckFiles(), tryNode(ctx, *cfg), c.HostProblem(checkWritable("data_dir", c.Files.DataDir), "data_dir")}
 	for _, part := range a.parts {
 		if part, ok := part.(checkingPart); ok {
 			problems = append(problems, part.Check(c))
@@ -117,7 +116,7 @@ func (c *Config) CheckSeedsFile() error {
 	}
 	file.Lookup = anyHost{}
 	if _, err := file.Resolve(context.Background()); err != nil {
-		return fmt.Errorf("seeds_file: %w", err)
+		return setting.Errorf("{seeds_file}: %w", err)
 	}
 	return nil
 }
@@ -144,27 +143,6 @@ func tryNode(ctx context.Context, cfg hearsay.Config) error {
 		return err
 	}
 	return node.Close()
-}
-
-// checkNodeFiles is cfg.CheckFiles, with errors that name the setting of the UDP keys.
-func checkNodeFiles(cfg hearsay.Config) error {
-	openers := append([]transport.Opener{cfg.Transport}, cfg.AdditionalTransports...)
-	for i, opener := range openers {
-		if c, ok := opener.(udp.Config); ok {
-			openers[i] = namedKeyFile{c}
-		}
-	}
-	cfg.Transport, cfg.AdditionalTransports = openers[0], openers[1:]
-	return cfg.CheckFiles()
-}
-
-type namedKeyFile struct{ udp.Config }
-
-func (c namedKeyFile) CheckFiles(node transport.LocalNode) error {
-	if err := c.Config.CheckFiles(node); err != nil {
-		return fmt.Errorf("udp.key_file: %w", err)
-	}
-	return nil
 }
 
 // checkLog logs the warnings of a check, whatever the level of the log is.

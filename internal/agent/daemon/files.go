@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // StateFileName is the name of the node's state file in its data directory.
@@ -39,13 +41,13 @@ func filesOf(c *Config) Files {
 func (f Files) checkDistinct() error {
 	switch {
 	case isSameFile(f.DataDir, f.kv), isSameFile(f.DataDir, f.State), isSameFile(f.DataDir, f.Changes):
-		return fmt.Errorf("data_dir %s is also given as a file: name a file in it, or omit that setting", f.DataDir)
+		return setting.Errorf("{data_dir} %s is also given as a file: name a file in it, or omit that setting", f.DataDir)
 	case isSameFile(f.kv, f.State):
-		return fmt.Errorf("-kv-file is the state_file of the node, %s: give another file", f.kv)
+		return setting.Errorf("{-kv-file} is the state_file of the node, %s: give another file", f.kv)
 	case isSameFile(f.kv, f.Changes):
-		return fmt.Errorf("-kv-file is the changes file, %s: give another file", f.kv)
+		return setting.Errorf("{-kv-file} is the changes file, %s: give another file", f.kv)
 	case isSameFile(f.Changes, f.State):
-		return fmt.Errorf("agent.changes_file is the state_file of the node, %s: give another file", f.Changes)
+		return setting.Errorf("{agent.changes_file} is the state_file of the node, %s: give another file", f.Changes)
 	}
 	return nil
 }
@@ -75,6 +77,8 @@ const directoryRemedy = "give a directory that this user can create or write to"
 // missingDirectory is an error of checkDirectory that another host or user may not have.
 type missingDirectory struct{ error }
 
+func (e missingDirectory) Unwrap() error { return e.error }
+
 // checkDirectoryOf is checkDirectory, but passes the errors that depend on this host through HostProblem, with further keys.
 func (c *Config) checkDirectoryOf(key, dir string, further ...string) error {
 	err := checkDirectory(key, dir)
@@ -93,19 +97,19 @@ func checkDirectory(key, dir string) error {
 	info, err := os.Stat(nearest)
 	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
 		if target, err := os.Readlink(nearest); err == nil {
-			return missingDirectory{fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory",
-				key, nearest, target)}
+			return missingDirectory{setting.Wrap(key, fmt.Errorf("%s is a link to %s, which is missing: create or mount that directory",
+				nearest, target))}
 		}
 		nearest = filepath.Dir(nearest)
 		info, err = os.Stat(nearest)
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s: %w: %s", key, err, directoryRemedy)
+		return setting.Wrap(key, fmt.Errorf("%w: %s", err, directoryRemedy))
 	case !info.IsDir():
-		return fmt.Errorf("%s: %s is not a directory: %s", key, nearest, directoryRemedy)
+		return setting.Wrap(key, fmt.Errorf("%s is not a directory: %s", nearest, directoryRemedy))
 	case nearest != dir && isForbidden(nearest):
-		return missingDirectory{fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy)}
+		return missingDirectory{setting.Wrap(key, fmt.Errorf("%s is missing, and this user cannot write to %s: %s", dir, nearest, directoryRemedy))}
 	}
 	return nil
 }
@@ -113,7 +117,7 @@ func checkDirectory(key, dir string) error {
 // checkWritable returns an error if the directory of a setting exists, and this user cannot write to it.
 func checkWritable(key, dir string) error {
 	if _, err := os.Stat(dir); err == nil && isForbidden(dir) {
-		return fmt.Errorf("%s: this user cannot write to %s: %s", key, dir, directoryRemedy)
+		return setting.Wrap(key, fmt.Errorf("this user cannot write to %s: %s", dir, directoryRemedy))
 	}
 	return nil
 }

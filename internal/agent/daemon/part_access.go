@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
@@ -80,15 +81,15 @@ func (p *accessPart) defaultAddress(create bool) (string, error) {
 func (p *accessPart) checkReadOnly(mainAddress string) error {
 	switch {
 	case p.ReadOnly == "" && p.ReadOnlyGroup != "":
-		return errors.New("-read-only-group requires -read-only")
+		return setting.Errorf("{-read-only-group} requires -read-only")
 	case p.ReadOnly == "":
 		return nil
 	case p.ReadOnly == mainAddress && !strings.HasSuffix(p.ReadOnly, ":0"):
-		return fmt.Errorf("-read-only and -admin are both %s: give another address", p.ReadOnly)
+		return setting.Errorf("{-read-only} and -admin are both %s: give another address", p.ReadOnly)
 	}
 	// The folder of the default address is made later.
 	if err := admin.CheckAddress(p.ReadOnly); err != nil && !(p.address == "" && adminaddr.IsInDefaultFolder(p.ReadOnly)) {
-		return fmt.Errorf("-read-only: %w", err)
+		return setting.Errorf("{-read-only}: %w", err)
 	}
 	return nil
 }
@@ -99,7 +100,7 @@ func socketGroup(c *Config, flag, name, addressFlag, address string) (*int, erro
 		return nil, nil
 	}
 	if strings.HasPrefix(address, "tcp://") {
-		return nil, fmt.Errorf("%s is for a socket, but every user of the host can use the port %s: give %s unix:///path/of/a/socket", flag, address, addressFlag)
+		return nil, setting.Errorf("{"+flag+"} is for a socket, but every user of the host can use the port %s: give %s unix:///path/of/a/socket", address, addressFlag)
 	}
 	var ofService []int // a check in a shell lacks the groups that a unit adds
 	if c.running != nil {
@@ -107,7 +108,7 @@ func socketGroup(c *Config, flag, name, addressFlag, address string) (*int, erro
 	}
 	group, err := adminaddr.LookupGroup(name, ofService...)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
+		return nil, setting.Wrap(flag, err)
 	}
 	if folder := adminaddr.ClosedFolder(address, group); folder != "" {
 		c.Log.Warn("the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
@@ -126,21 +127,21 @@ func (p *accessPart) checkMainAddress(c *Config) error {
 		return c.HostProblem(errors.Join(err, checkSocketPlace("-admin", usual)), adminKey)
 	}
 	if err := admin.CheckAddress(p.address); err != nil {
-		return fmt.Errorf("%s: %w", adminaddr.Source(p.address), err)
+		return setting.Wrap(adminaddr.Source(p.address), err)
 	}
 	return c.HostProblem(checkSocketPlace(adminaddr.Source(p.address), p.address), adminKey)
 }
 
-func checkSocketPlace(setting, address string) error {
+func checkSocketPlace(flag, address string) error {
 	path, isSocket := strings.CutPrefix(address, "unix://")
 	if !isSocket {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
-		return fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path)
+		return setting.Wrap(flag, fmt.Errorf("%s is not a socket: give another name, or remove it", path))
 	}
 	dir := filepath.Dir(path)
-	return errors.Join(checkDirectory(setting, dir), checkWritable(setting, dir))
+	return errors.Join(checkDirectory(flag, dir), checkWritable(flag, dir))
 }
 
 func (p *accessPart) Start(_ context.Context, r *Running) error {
@@ -158,7 +159,7 @@ func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) 
 	if p.listener, err = h.listenAdmin(ctx, address, p.group); errors.Is(err, admin.ErrInUse) {
 		return nil, fmt.Errorf("%s\n%w", p.alreadyRunning, err)
 	} else if err != nil {
-		return nil, fmt.Errorf("%s: %w", adminaddr.Source(address), err)
+		return nil, setting.Wrap(adminaddr.Source(address), err)
 	}
 	return p.listener, nil
 }
@@ -169,7 +170,7 @@ func (p *accessPart) serve(ctx context.Context, r *Running) error {
 
 func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err error) {
 	if p.readOnlyListener, err = h.listenAdmin(ctx, p.ReadOnly, p.readOnlyGroup); err != nil {
-		return nil, fmt.Errorf("-read-only: %w", err)
+		return nil, setting.Errorf("{-read-only}: %w", err)
 	}
 	return p.readOnlyListener, nil
 }

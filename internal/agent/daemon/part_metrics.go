@@ -2,10 +2,10 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
@@ -26,7 +26,7 @@ func (p *metricsPart) Prepare(c *Config) error {
 
 func (p *metricsPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 	if p.listener, err = h.ListenPublic(ctx, "tcp", p.address); err != nil {
-		return nil, fmt.Errorf("-metrics: %w: give an address of this host with a free port", err)
+		return nil, setting.Errorf("{-metrics}: %w: give an address of this host with a free port", err)
 	}
 	return p.listener, nil
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
@@ -52,7 +52,7 @@ func checkQuorumFile(c *Config) error {
 func (p *QuorumPart) Check(c *Config) error {
 	if dir := cmp.Or(p.Dir, c.Node.DataDir); dir != "" && p.Expect > 0 {
 		if err := checkReplaceable(filepath.Join(dir, logfile.QuorumName)); err != nil {
-			return c.HostProblem(fmt.Errorf("agent.quorum.expect: %w", err), expectKey, quorumDirKey, "data_dir")
+			return c.HostProblem(setting.Errorf("{agent.quorum.expect}: %w", err), expectKey, quorumDirKey, "data_dir")
 		}
 	}
 	return nil
@@ -65,11 +65,11 @@ func checkQuorum(c *Config) error {
 	case c.Node.Observer:
 		return errors.New("observer: an observer cannot take part in a quorum: remove this setting; a member with agent.quorum.client never votes")
 	case q.Client && q.Expect > 0:
-		return errors.New("agent.quorum.expect lets the agent vote, and agent.quorum.client forbids that: keep one")
+		return setting.Errorf("{agent.quorum.expect} lets the agent vote, and agent.quorum.client forbids that: keep one")
 	case q.Client:
 		return nil
 	case q.Dir == "" && c.Node.DataDir == "" && !q.Ephemeral:
-		return errors.New("agent.quorum.expect needs a directory for the agent's vote: add -data-dir /var/lib/hearsay; " +
+		return setting.Errorf("{agent.quorum.expect} needs a directory for the agent's vote: add -data-dir /var/lib/hearsay; " +
 			"or add -set agent.quorum.ephemeral=true, and accept that a crash of most voters needs an operator")
 	default:
 		return errors.Join(c.checkDirectoryOf(quorumDirKey, q.Dir, expectKey),
@@ -83,7 +83,7 @@ func checkNoQuorum(c *Config) error {
 	claimsQuorum := map[string]bool{"dir": true, "ephemeral": q.Ephemeral}
 	for _, v := range c.Settings.Values() {
 		if name, ok := strings.CutPrefix(v.Key, "agent.quorum."); ok && v.Source != "default" && claimsQuorum[name] {
-			return fmt.Errorf("%s has no effect without a quorum: add -expect 3, or -set agent.quorum.client=true, or remove it", v.Key)
+			return setting.Errorf("{" + v.Key + "} has no effect without a quorum: add -expect 3, or -set agent.quorum.client=true, or remove it")
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
@@ -35,7 +36,7 @@ func (s *StorePart) Prepare(c *Config) error {
 	s.advisedMemory = c.AdvisedStoreMemory
 	switch {
 	case c.Agent.Store.IsOn && c.Node.Observer:
-		return errors.New("-kv: an observer cannot replicate cluster state: omit -kv, or the observer setting")
+		return setting.Errorf("{-kv}: an observer cannot replicate cluster state: omit -kv, or the observer setting")
 	case c.Agent.Store.IsOn:
 		return s.requireFile(c)
 	}
@@ -44,7 +45,7 @@ func (s *StorePart) Prepare(c *Config) error {
 			return Usagef("-kv-file and -kv-memory require -kv")
 		}
 		if c.SourceOf(key) != "default" && c.SourceOf("agent.kv") == "default" {
-			return fmt.Errorf("%s has no effect without cluster state: add -kv, or set agent.kv to true", key)
+			return setting.Errorf("{" + key + "} has no effect without cluster state: add -kv, or set agent.kv to true")
 		}
 	}
 	return nil
@@ -59,7 +60,7 @@ func (s *StorePart) requireFile(c *Config) error {
 		return nil
 	}
 	if !s.ReadsWithoutFile {
-		return fmt.Errorf("-kv: %w", errNoStoreFile)
+		return setting.Errorf("{-kv}: %w", errNoStoreFile)
 	}
 	options := private.Of(&s.config)
 	options.WriteRefusal = fmt.Errorf("a write to %w", errNoStoreFile)
@@ -75,7 +76,7 @@ func (s *StorePart) Check(c *Config) error {
 	}
 	err := c.Files.CheckPlace(name)
 	if err != nil {
-		return fmt.Errorf("-kv-file: %w", err)
+		return setting.Errorf("{-kv-file}: %w", err)
 	}
 	err = checkReplaceable(name)
 	if err == nil {
@@ -87,7 +88,7 @@ func (s *StorePart) Check(c *Config) error {
 	case errors.Is(err, logfile.ErrDamaged) && !isMisnamed:
 		c.WarnAboutHost(keys, "the cluster state file is damaged, so a start waits for the state of another member; keep one running", "file", name)
 	case err != nil:
-		return c.HostProblem(fmt.Errorf("-kv-file: %w", err), keys...)
+		return c.HostProblem(setting.Errorf("{-kv-file}: %w", err), keys...)
 	}
 	return nil
 }

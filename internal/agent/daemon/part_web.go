@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"iter"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"os"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 	"github.com/hearsay-gossip/hearsay/internal/operate/inventory"
@@ -35,7 +35,7 @@ func (p *webPart) Prepare(c *Config) error {
 
 func (p *webPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 	if p.listener, err = h.ListenLocal(ctx, "tcp://"+p.address); err != nil {
-		return nil, fmt.Errorf("-web: %w", err)
+		return nil, setting.Errorf("{-web}: %w", err)
 	}
 	p.link = livepage.NewLink(p.listener.Addr())
 	return p.listener, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -61,7 +62,7 @@ func New(all []settings.Handler, originOf func(int) settings.Origin, schema mess
 	var problems []error
 	for i, h := range all {
 		if err := s.add(h, originOf(i).Directory, schema); err != nil {
-			problems = append(problems, fmt.Errorf("%s: the handler of %q: %w", originOf(i).Label, h.Name, err))
+			problems = append(problems, setting.Wrap(originOf(i).Label, fmt.Errorf("the handler of %q: %w", h.Name, err)))
 		}
 	}
 	return s, errors.Join(problems...)

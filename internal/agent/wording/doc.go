@@ -1,3 +1,3 @@
-// Package wording rewords errors for the command line. The libraries word theirs for Go programmers, with package prefixes
-// and field names. It works on text, because many errors arrive through the admin API, possibly from another release.
+// Package wording rewords errors for the command line. The libraries word theirs for Go programmers, with package prefixes and field
+// names. It reads the fields from the errors. It finds the prefixes in the text, because many errors arrive through the admin API.
 package wording

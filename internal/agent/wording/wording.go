@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
 
 // libraryPrefixes only say which layer an error passed through.
 var libraryPrefixes = []string{
 	"hearsay", "admin", "clusterstate", "discovery", "membership", "placement", "quic", "quorum", "tcp", "udp",
-	"Transport", "AdditionalTransports", "AdditionalTransports[0]", "AdditionalTransports[1]", "Config.Services", "Services", "join", "quarantine",
+	"Transport", "AdditionalTransports", "Services", "join", "quarantine",
 }
 
 // userText matches a quote or a position in a file. What follows it may be the user's own text, such as a YAML key.
@@ -114,63 +115,45 @@ func (n Names) typed(v config.Value) string {
 	return v.Key
 }
 
-var (
-	// inheritedKey matches the source of a setting that one transport inherits from another.
-	inheritedKey = regexp.MustCompile(`^(udp|quic)\.\w+$`)
-	// transportPrefix matches the prefix of a transport's error.
-	transportPrefix = regexp.MustCompile(`(?:^|: )(quic|tcp): `)
-	// certificateFile matches a certificate error, from its field on.
-	certificateFile = regexp.MustCompile(`\b((?:Cert|Key|CA|CRL)File) (.*)`)
-	// subject matches the first word of a line, where the agent's own errors name their setting.
-	subject = regexp.MustCompile(`^[^\s:,]*`)
-)
+// inheritedKey matches the source of a setting that one transport inherits from another.
+var inheritedKey = regexp.MustCompile(`^(udp|quic)\.\w+$`)
 
 // Reword makes an error name settings as the user typed them.
 func (n Names) Reword(err error) error {
 	if err == nil || n.Values == nil {
 		return err
 	}
-	var text strings.Builder
-	for line := range strings.Lines(err.Error()) {
-		text.WriteString(n.rewordLine(line))
-	}
-	return rewordedError{err, text.String()}
+	return rewordedError{err, WithoutPrefixes(n.reword(err.Error(), err, ""))}
 }
 
-// transportOf returns the transport that a line of an error is about. The fields of transports have the same names.
-func (n Names) transportOf(line string) string {
-	if prefix := transportPrefix.FindStringSubmatch(line); prefix != nil {
-		return prefix[1]
+// reword replaces those parts of a text that come from the errors of settings in err. network names the transport that err is from.
+func (n Names) reword(text string, err error, network string) string {
+	rename := func(name string) string { return n.rename(name, network) }
+	switch e := err.(type) {
+	case *setting.TransportError:
+		network = e.Network
+	case *setting.Error:
+		text = strings.Replace(text, e.Error(), e.Text(rename), 1)
+	case *quic.CertificateError:
+		renamed := *e
+		renamed.Field = rename(e.Field)
+		text = strings.Replace(text, e.Error(), renamed.Error(), 1)
 	}
-	file := certificateFile.FindStringSubmatch(line)
-	if file == nil {
-		return "udp"
+	for _, cause := range setting.Causes(err) {
+		text = n.reword(text, cause, network)
 	}
-	for _, v := range n.Values {
-		name, _ := strconv.Unquote(v.Text)
-		if strings.HasPrefix(v.Key, "tcp.") && notation.GoField(v.Key) == file[1] && strings.HasPrefix(file[2], name+":") {
-			return "tcp"
-		}
-	}
-	return "quic"
+	return text
 }
 
-func (n Names) rewordLine(line string) string {
-	transport := n.transportOf(line)
-	line = WithoutPrefixes(line)
-	first := subject.FindString(line)
-	fields := make(map[string]string)
+// rename returns the user's name for a key, a flag, or a Go field of the node or of a transport.
+func (n Names) rename(name, network string) string {
 	for _, v := range n.Values {
 		section, _, hasSection := strings.Cut(v.Key, ".")
 		isOfNode := !hasSection && !config.IsCommon(v.Key) // a transport's section may override listen
-		if field := notation.GoField(v.Key); isOfNode || section == transport && fields[field] == "" {
-			fields[field] = n.typed(v)
-		}
-		// A key such as "cluster" is also an ordinary word.
-		isKey := first == v.Key && (strings.ContainsAny(first, "._") || strings.HasPrefix(line, first+":"))
-		if isKey || first != "" && first == n.shorthands[v.Key] {
-			line = n.typed(v) + line[len(first):]
+		isField := name == notation.GoField(v.Key) && (isOfNode || section == network)
+		if isField || name == v.Key || name == n.shorthands[v.Key] {
+			return n.typed(v)
 		}
 	}
-	return notation.RenameFields(line, fields)
+	return name
 }

@@ -2,12 +2,8 @@ package errortext
 
 import "strings"
 
-// prefixes are the package names that start the lines of errors. Package membership also names its own Config type,
-// whose fields have the same names as those of hearsay.Config.
-var prefixes = []string{
-	"membership: Config.", "membership: ",
-	"discovery: ", "gossiper: ", "hearsay: ", "multi: ", "replica: ", "sim: ", "state: ", "transport: ", "wire: ",
-}
+// prefixes are the package names that start the lines of errors.
+var prefixes = []string{"discovery: ", "gossiper: ", "hearsay: ", "membership: ", "multi: ", "replica: ", "sim: ", "state: ", "transport: ", "wire: "}
 
 // Cause returns err without its package prefix, for wrapping in an error that has a prefix of its own. The result
 // matches the same targets in errors.Is and errors.As. Cause returns nil for nil.

@@ -7,7 +7,7 @@ import (
 
 func TestCauseDropsOnlyLeadingPackageNames(t *testing.T) {
 	for text, want := range map[string]string{
-		"membership: Config.Zone: too long":   "Zone: too long",
+		"membership: Zone: too long":          "Zone: too long",
 		"discovery: first\ndiscovery: second": "first\nsecond",
 		`discovery: seed "state: x"`:          `seed "state: x"`,
 		"open node.state: denied":             "open node.state: denied",

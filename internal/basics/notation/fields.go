@@ -2,7 +2,6 @@ package notation
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 )
 
@@ -16,19 +15,4 @@ func GoField(key string) string {
 		name += cmp.Or(initialisms[word], strings.ToUpper(word[:1])+word[1:])
 	}
 	return name
-}
-
-var (
-	// token matches a quoted string, or a word together with any path that it is part of.
-	token = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[^\s"(),:;]+`)
-	// goHint matches advice that applies only to a configuration written in Go.
-	goHint = regexp.MustCompile(` \(Config\.\w+\)|, or 0 for the default`)
-)
-
-// RenameFields rewrites a library's error text for users of settings. names maps Go fields to their replacements.
-// Quoted strings and components of paths are left alone.
-func RenameFields(text string, names map[string]string) string {
-	return token.ReplaceAllStringFunc(goHint.ReplaceAllString(text, ""), func(word string) string {
-		return cmp.Or(names[strings.TrimPrefix(word, "Config.")], word)
-	})
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 )
 
 // The reasons for the end of a node. Package hearsay describes them.
@@ -33,7 +34,7 @@ func (e endError) Unwrap() error        { return e.error }
 func (m *Machine) reason(loop error) error {
 	switch s := m.superseded; {
 	case s != nil && s.IDInUse:
-		return fmt.Errorf("%w: it answers at %v; stop it, choose another NodeID, or set Takeover", ErrNodeIDInUse, s.Address)
+		return fmt.Errorf("%w: %w", ErrNodeIDInUse, setting.Errorf("it answers at %v; stop it, choose another {NodeID}, or set {Takeover}", s.Address))
 	case s != nil:
 		return fmt.Errorf("%w: generation %v at %v", ErrSuperseded, s.Generation, s.Address)
 	case loop == nil:

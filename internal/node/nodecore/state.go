@@ -8,6 +8,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -100,7 +101,7 @@ func NewMetadata(roles []string, labels map[string]string, version string, healt
 	var problems []error
 	check := func(field string, err error) {
 		if err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", field, errortext.Cause(err)))
+			problems = append(problems, setting.Wrap(field, errortext.Cause(err)))
 		}
 	}
 	check("Roles", r.SetRoles(roles))

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
@@ -36,5 +37,5 @@ func makeDataDir(dir string) error {
 }
 
 func dataDirError(cause error) error {
-	return fmt.Errorf("hearsay: DataDir: %w: give a directory that this user can create or write to", cause)
+	return fmt.Errorf("hearsay: %w", setting.Errorf("{DataDir}: %w: give a directory that this user can create or write to", cause))
 }

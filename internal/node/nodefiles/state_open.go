@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
@@ -87,12 +88,13 @@ func (f *State) checkPlace() error {
 	case errors.Is(err, fs.ErrNotExist):
 		dir := filepath.Dir(f.path)
 		if _, err := os.Stat(dir); err != nil && dir != filepath.Clean(f.dataDir) {
-			return fmt.Errorf("hearsay: StateFile: create the directory first: %w", err)
+			return fmt.Errorf("hearsay: %w", setting.Errorf("{StateFile}: create the directory first: %w", err))
 		}
 	case err != nil:
-		return fmt.Errorf("hearsay: StateFile: %w", err)
+		return fmt.Errorf("hearsay: %w", setting.Errorf("{StateFile}: %w", err))
 	case !found.Mode().IsRegular():
-		return fmt.Errorf("hearsay: StateFile: %w: %s is not a regular file: give the name of a file, which the node creates", ErrWrongStateFile, f.path)
+		return fmt.Errorf("hearsay: %w",
+			setting.Errorf("{StateFile}: %w: %s is not a regular file: give the name of a file, which the node creates", ErrWrongStateFile, f.path))
 	}
 	return nil
 }
@@ -103,7 +105,8 @@ func (f *State) usedBy(rival string) error {
 	if f.dataDir != "" && f.path == filepath.Join(f.dataDir, StateFileName) {
 		field, place = "DataDir", "directory"
 	}
-	return fmt.Errorf("hearsay: %s: %w: %s belongs to %s, which is running: use a separate %s for each node", field, ErrWrongStateFile, f.path, rival, place)
+	return fmt.Errorf("hearsay: %w",
+		setting.Errorf("{"+field+"}: %w: %s belongs to %s, which is running: use a separate %s for each node", ErrWrongStateFile, f.path, rival, place))
 }
 
 const startsWithout = "the node starts without it and learns its generation from the other members"

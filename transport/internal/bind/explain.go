@@ -1,11 +1,10 @@
 package bind
 
 import (
-	"errors"
-	"fmt"
 	"net/netip"
 	"syscall"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
@@ -13,9 +12,9 @@ import (
 func Validate(listen netip.AddrPort) error {
 	switch {
 	case !listen.IsValid():
-		return errors.New("Listen is missing: give an address and a port, such as 0.0.0.0:7946 or [::]:7946")
+		return setting.Errorf("{Listen} is missing: give an address and a port, such as 0.0.0.0:7946 or [::]:7946")
 	case listen.Addr().IsMulticast():
-		return fmt.Errorf("Listen = %v is a multicast address: give an address of this host, or 0.0.0.0 or ::", listen)
+		return setting.Errorf("{Listen} = %v is a multicast address: give an address of this host, or 0.0.0.0 or ::", listen)
 	}
 	return nil
 }
@@ -24,13 +23,13 @@ func Validate(listen netip.AddrPort) error {
 func Explain(address netip.AddrPort, err error) error {
 	switch {
 	case oserror.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("Listen = %v: %w: stop the process that uses the port, or give another port (0 lets the system choose)", address, err)
+		return setting.Errorf("{Listen} = %v: %w: stop the process that uses the port, or give another port (0 lets the system choose)", address, err)
 	case oserror.Is(err, syscall.EACCES):
-		return fmt.Errorf("Listen = %v: %w: give a port that the node's user may bind, such as one above 1023", address, err)
+		return setting.Errorf("{Listen} = %v: %w: give a port that the node's user may bind, such as one above 1023", address, err)
 	case oserror.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("Listen = %v: %w: give an address of this host, or 0.0.0.0 or ::", address, err)
+		return setting.Errorf("{Listen} = %v: %w: give an address of this host, or 0.0.0.0 or ::", address, err)
 	case err != nil:
-		return fmt.Errorf("Listen = %v: %w", address, err)
+		return setting.Errorf("{Listen} = %v: %w", address, err)
 	}
 	return nil
 }

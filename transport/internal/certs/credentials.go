@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
@@ -34,7 +35,7 @@ func (c Config) Validate() []error {
 	var problems []error
 	for _, file := range []struct{ field, name string }{{"CertFile", c.CertFile}, {"KeyFile", c.KeyFile}, {"CAFile", c.CAFile}} {
 		if file.name == "" {
-			problems = append(problems, fmt.Errorf(`%s is missing: give a PEM file; "hearsay cert" creates files for development`, file.field))
+			problems = append(problems, setting.Errorf("{"+file.field+`} is missing: give a PEM file; "hearsay cert" creates files for development`))
 		}
 	}
 	return problems
@@ -97,7 +98,7 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	}
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return nil, &CertificateError{"KeyFile", c.KeyFile, err, "give the private key of the certificate in CertFile " + c.CertFile}
+		return nil, &CertificateError{"KeyFile", c.KeyFile, err, "give the private key of the certificate in " + c.CertFile}
 	}
 	pair.Leaf = leaf
 	chain, err := checkLeaf(c, pair, roots, cluster, nodeID, now)
@@ -255,7 +256,7 @@ func checkLeaf(c Config, pair tls.Certificate, roots []*x509.Certificate, cluste
 		return refuse(fmt.Errorf("certificate expired on %v", leaf.NotAfter), issue+"; "+adviceRenew(cluster, nodeID))
 	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		return refuse(err, "add the certificate of the CA that issued it to CAFile")
+		return refuse(err, "add the certificate of the CA that issued it to "+c.CAFile)
 	}
 	return refuse(err, issue)
 }

@@ -2,10 +2,10 @@ package mesh
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/setting"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
@@ -51,7 +51,7 @@ type Config struct {
 // CheckRange returns the problem of a field whose value is not from least to most, or nil.
 func CheckRange[T cmp.Ordered](field string, value, least, most T) error {
 	if value < least || value > most {
-		return fmt.Errorf("%s = %v: give %v to %v", field, value, least, most)
+		return setting.Errorf("{"+field+"} = %v: give %v to %v", value, least, most)
 	}
 	return nil
 }
