@@ -98,6 +98,7 @@ func sizeFor(query *dns.Msg, by route) int {
 // resolve answers a question in the domain. Only a current zone denies a name, because clients then drop all its members.
 // It returns the result of fill.
 func (z *zone) resolve(answer *dns.Msg, by route, size int) (answering int) {
+	z.awaitFirstRoster()
 	switch z.lastFreshness() {
 	case hearsay.FreshnessPending:
 		answer.Rcode = dns.RcodeServerFailure

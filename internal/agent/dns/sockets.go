@@ -87,8 +87,9 @@ func (s *Sockets) Addr() net.Addr { return s.udp.LocalAddr() }
 func (s *Sockets) Close() error { return errors.Join(s.udp.Close(), s.tcp.Close()) }
 
 // Serve answers the queries for a domain with the members of a node until ctx is done. It then closes the sockets.
-func (s *Sockets) Serve(ctx context.Context, node *hearsay.Node, domain string) {
+func (s *Sockets) Serve(ctx context.Context, node hearsay.AnyNode, domain string) {
 	z := newZone(domain, node.ID())
+	z.isDue = func() bool { return node.View().Freshness != hearsay.FreshnessPending }
 	var following sync.WaitGroup
 	following.Go(func() { z.follow(ctx, node) })
 	s.serve(ctx, z)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -110,6 +111,35 @@ func TestAnswersFollowTheCluster(t *testing.T) {
 		require("b.node.c.test.", "NOERROR; 127.0.0.1")
 		after(b.Drain(t.Context()))
 		require("b.node.c.test.", "NOERROR; 127.0.0.1")
+	})
+}
+
+// lateViews is a node whose readers are scheduled late.
+type lateViews struct{ hearsay.AnyNode }
+
+func (n lateViews) Views(ctx context.Context) iter.Seq[*hearsay.View] {
+	<-time.After(time.Second)
+	return n.AnyNode.Views(ctx)
+}
+
+func TestReadyAgentAnswersTheFirstQuery(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		node, err := hearsay.Start(t.Context(), hearsay.Config{
+			NodeID: "a", Cluster: "test", Seed: testnode.Seed(t), Transport: udp.Config{Conn: testnode.Socket(t), Insecure: true},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = node.Close() })
+		for range node.Views(t.Context()) {
+			if hearsay.Ready(node) == nil {
+				break
+			}
+		}
+		s := served(t, inMemory(t), "127.0.0.1:0", func(s *Sockets) { s.Serve(t.Context(), lateViews{node}, "c.test") })
+		if got := exchange(connect(t, s), "a.node.c.test."); got != "NOERROR; 127.0.0.1" {
+			t.Error(got)
+		}
 	})
 }
 

@@ -61,6 +61,9 @@ type zone struct {
 	// domain is in lower case, and ends with a dot. self is the ID of the agent's node.
 	domain, self string
 	order        *shuffler
+	// isDue reports whether the node has a roster. begun is closed once the zone has one, or will get none.
+	isDue func() bool
+	begun chan struct{}
 
 	mu   sync.RWMutex
 	sets map[setKey][]entry
@@ -81,11 +84,14 @@ func newZone(domain, self string) *zone {
 		domain: dns.CanonicalName(domain), self: self, freshness: hearsay.FreshnessPending,
 		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string]members.Member),
 		silent: make(map[string]bool), spellings: newSpellings(), order: newShuffler(self),
+		isDue: func() bool { return false }, begun: make(chan struct{}),
 	}
 }
 
 // follow keeps the zone current until ctx or the node ends.
 func (z *zone) follow(ctx context.Context, node hearsay.AnyNode) {
+	begin := sync.OnceFunc(func() { close(z.begun) })
+	defer begin()
 	defer z.setFreshness(hearsay.FreshnessPending)
 	updates, err := members.Updates(ctx, node)
 	if err != nil {
@@ -93,6 +99,14 @@ func (z *zone) follow(ctx context.Context, node hearsay.AnyNode) {
 	}
 	for update := range updates {
 		z.advance(update)
+		begin()
+	}
+}
+
+// awaitFirstRoster waits if the zone lags behind the first roster of its node. The agent is then ready, so it must not answer "not ready".
+func (z *zone) awaitFirstRoster() {
+	if z.isDue() {
+		<-z.begun
 	}
 }
 
