@@ -67,6 +67,8 @@ const (
 	CodeUnknownField Code = "unknown_field"
 	// CodeUnknownMap: no running member offers the sharded map.
 	CodeUnknownMap Code = "unknown_map"
+	// CodeConflict: the key of a sharded map has another version than if_version. Nothing was written.
+	CodeConflict Code = "conflict"
 	// CodeFull is clusterstate.ErrFull.
 	CodeFull Code = "full"
 	// CodeTooFew is clusterstate.ErrTooFew. The writes were applied and are not rolled back.
@@ -113,6 +115,7 @@ var httpStatuses = map[Code]int{
 	CodeUnknownKey:        http.StatusNotFound,
 	CodeUnknownField:      http.StatusNotFound,
 	CodeUnknownMap:        http.StatusNotFound,
+	CodeConflict:          http.StatusConflict,
 	CodeFull:              http.StatusInsufficientStorage,
 	CodeTooFew:            http.StatusConflict,
 	CodeUnconfirmed:       http.StatusGatewayTimeout,

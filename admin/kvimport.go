@@ -108,7 +108,7 @@ func importOptions(r *http.Request, answer *importAnswer) (o clusterstate.Import
 	}
 	var wantsChanges, wantsProgress bool
 	for name, target := range map[string]*bool{
-		"replace": &o.Replace, "dry_run": &o.DryRun, "partial": &o.Partial, "changes": &wantsChanges, "progress": &wantsProgress,
+		"replace": &o.Replace, "whole": &o.Whole, "dry_run": &o.DryRun, "partial": &o.Partial, "changes": &wantsChanges, "progress": &wantsProgress,
 	} {
 		if *target, err = boolParameter(r, name); err != nil {
 			return o, err
@@ -179,6 +179,9 @@ func importQuery(o clusterstate.ImportOptions, timeout time.Duration) url.Values
 	}
 	if o.Wait == clusterstate.All {
 		query.Set("wait", "all")
+	}
+	if o.Whole {
+		query.Set("whole", "true")
 	}
 	if o.Key != "" {
 		query.Set("key", o.Key)

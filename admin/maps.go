@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 )
@@ -31,7 +33,7 @@ func mapEndpoint[Request, Response any](
 		defer release()
 		response, err := run(h.maps, r.Context(), request)
 		err = mapError(err)
-		h.logMapWrite(r.URL.Path, request, err)
+		h.logMapWrite(request, err)
 		if err == nil { // without indentation, which could multiply the size of a deeply nested value
 			h.beginStream(w, "application/json").write(typedmaps.Line(response))
 		}
@@ -42,7 +44,8 @@ func mapEndpoint[Request, Response any](
 // mapPutRequest is a typedmaps.PutRequest as the node keeps it.
 type mapPutRequest struct {
 	typedmaps.Target
-	Entries mapEntries `json:"entries"`
+	Entries   mapEntries         `json:"entries"`
+	IfVersion *typedmaps.Version `json:"if_version"`
 }
 
 // mapEntries are the entries of a mapPutRequest.
@@ -55,7 +58,43 @@ func putMapEntries(s *typedmaps.Service, ctx context.Context, r mapPutRequest) (
 	if r.Entries.array == nil {
 		return typedmaps.PutResult{}, newError(CodeBadRequest, `entries is missing: give a list such as [{"key":"a","value":{}}]`)
 	}
-	return s.Put(ctx, r.Target, r.Entries.all())
+	if r.IfVersion == nil {
+		return s.Put(ctx, r.Target, r.Entries.all())
+	}
+	if r.Entries.length != 1 {
+		return typedmaps.PutResult{}, newError(CodeBadRequest, "if_version is for one key, and there are %d entries: send a request for each", r.Entries.length)
+	}
+	return s.PutIf(ctx, r.Target, slices.Collect(r.Entries.all())[0], *r.IfVersion)
+}
+
+// serveMapChanges writes changes until the client disconnects or the node ends. Nothing waits for a slow reader.
+func (h *handler) serveMapChanges(w http.ResponseWriter, r *http.Request) error {
+	var request typedmaps.ChangesRequest
+	endTurn, err := h.receive(w, r, MaxBodyBytes, &request)
+	if err != nil {
+		return err
+	}
+	defer endTurn()
+	if _, err := h.knownView(r.Context()); err != nil {
+		return err
+	}
+	release, err := h.acquireStream(r.Context())
+	if err != nil {
+		return err
+	}
+	defer release()
+	changes, err := h.maps.Changes(r.Context(), request)
+	if err != nil {
+		return mapError(err)
+	}
+	out := h.beginStream(w, typeLines)
+	defer out.end()
+	for change := range changes {
+		if !out.write(typedmaps.Line(change)) || !out.flush() {
+			break
+		}
+	}
+	return nil
 }
 
 // mapError gives an error of package typedmaps its code.
@@ -65,6 +104,7 @@ func mapError(err error) error {
 		typedmaps.ErrUnknownMap:  CodeUnknownMap,
 		typedmaps.ErrUnknownKey:  CodeUnknownKey,
 		typedmaps.ErrUnconfirmed: CodeUnconfirmed,
+		typedmaps.ErrConflict:    CodeConflict,
 	} {
 		if errors.Is(err, kind) {
 			return &Error{Code: code, Message: messageOf(err)}
@@ -74,24 +114,27 @@ func mapError(err error) error {
 }
 
 // logMapWrite logs a request if it writes. It logs neither keys nor values, and so only the code of an error.
-func (h *handler) logMapWrite(path string, request any, err error) {
+func (h *handler) logMapWrite(request any, err error) {
 	if err != nil {
 		err = errors.New(string(errorOf(err).Code))
 	}
 	switch r := request.(type) {
 	case mapPutRequest:
 		h.logChange("map put", map[string]any{"map": fmt.Sprintf("%.200s", r.Map), "keys": r.Entries.length}, err)
-	case typedmaps.KeyRequest:
-		if path == "/v1/maps/delete" {
-			h.logChange("map delete", map[string]any{"map": fmt.Sprintf("%.200s", r.Map)}, err)
-		}
+	case typedmaps.DeleteRequest:
+		h.logChange("map delete", map[string]any{"map": fmt.Sprintf("%.200s", r.Map)}, err)
 	}
 }
 
-// privateClient is the private part of a Client: a typedstate.Client, and a typedmaps.Poster.
+// privateClient is the private part of a Client: a typedstate.Client, and a typedmaps.Node.
 type privateClient struct{ fieldClient }
 
 // Post implements typedmaps.Poster.
 func (c privateClient) Post(ctx context.Context, path string, request, response any) error {
 	return c.client.post(ctx, path, request, response)
+}
+
+// MapChanges implements typedmaps.Node.
+func (c privateClient) MapChanges(ctx context.Context, request typedmaps.ChangesRequest) iter.Seq2[typedmaps.Change, error] {
+	return requestLines[typedmaps.Change](ctx, c.client, http.MethodPost, "/v1/maps/changes", nil, request)
 }

@@ -711,6 +711,7 @@ paths:
         - {name: key, in: query, description: Only this key. It cannot be combined with prefix., schema: {type: string}}
         - {name: type, in: query, description: Only the message with this full name., schema: {type: string}}
         - {name: replace, in: query, description: Also remove the selected keys that the body lacks., schema: {type: boolean}}
+        - {name: whole, in: query, description: "With replace: the body is complete, although it is not a backup, a kv.db or an array.", schema: {type: boolean}}
         - {name: dry_run, in: query, description: Write nothing., schema: {type: boolean}}
         - {name: partial, in: query, description: Accept what is intact of a truncated or damaged body., schema: {type: boolean}}
         - {name: wait, in: query, description: "A number of members, or all. The default is 1 if the node has a file, and otherwise all.", schema: {type: string}}
@@ -955,14 +956,14 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/MapEntry"}
-              example: {key: docs, value: {url: /docs}}
+              example: {key: docs, value: {url: /docs}, version: 9f3c61d2a07be415}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/maps/entries:
     post:
       operationId: listMapEntries
       summary: List a page of the keys and values of a map
-      description: The keys have no useful order. One that exists throughout is on exactly one page.
+      description: The keys are in ascending order of their bytes. One that exists throughout is on exactly one page.
       x-read-only: false
       x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
       requestBody:
@@ -986,7 +987,7 @@ paths:
       summary: Write keys of a map
       description: After the error unconfirmed, some or all keys may have been written. After any other error, none were.
       x-read-only: false
-      x-errors: [unknown_map, unconfirmed, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, conflict, unconfirmed, pending, observer, ended, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1008,15 +1009,47 @@ paths:
       summary: Delete a key of a map
       description: The key need not exist. After the error unconfirmed, it may have been deleted.
       x-read-only: false
-      x-errors: [unknown_map, unconfirmed, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, conflict, unconfirmed, pending, observer, ended, refused, busy, timeout]
       requestBody:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/MapKeyRequest"}
+            schema:
+              allOf: [{$ref: "#/components/schemas/MapKeyRequest"}]
+              properties:
+                if_version: {description: Delete the key only if it has this version., type: string}
             example: {map: links, key: docs}
       responses:
         "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/maps/changes:
+    post:
+      operationId: watchMap
+      summary: Follow the keys of a map
+      x-read-only: false
+      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              allOf: [{$ref: "#/components/schemas/MapTarget"}]
+              properties:
+                prefix: {description: Only the keys that begin with this text., type: string}
+            example: {map: links}
+      responses:
+        "200":
+          description: A stream. The schema describes one line. The present keys come first, then complete, and then the latest state of each key that changes or expires.
+          content:
+            application/x-ndjson:
+              schema:
+                allOf: [{$ref: "#/components/schemas/MapEntry"}]
+                properties:
+                  removed: {description: The key was deleted or has expired., const: true}
+                  complete: {description: The reader has all present keys., const: true}
+                  failure: {description: Why some changes cannot be read until the next complete., type: string}
+              example: {complete: true}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/call:
@@ -1513,6 +1546,7 @@ components:
         - {const: not_quarantined, x-status: 409, description: There is no such quarantine.}
         - {const: observer, x-status: 409, description: The node is only an observer.}
         - {const: ended, x-status: 409, description: The node has stopped.}
+        - {const: conflict, x-status: 409, description: The key of a map has another version than if_version. Nothing was written.}
         - {const: lock_held, x-status: 409, description: The lock has another holder.}
         - {const: lock_lost, x-status: 409, description: The lock cannot be renewed.}
         - {const: too_few, x-status: 409, description: Fewer live members keep cluster state than wait asks for. The writes were applied.}
@@ -1807,10 +1841,13 @@ components:
         error: {description: Why there is no value., type: string}
         expires: {description: The time of expiry in RFC 3339. Absent for never., type: string}
         ttl: {$ref: "#/components/schemas/Duration", description: "In a write, in place of expires."}
+        version: {description: "In a read, for if_version of a later write. A write ignores it.", type: string}
     MapPageRequest:
       allOf: [{$ref: "#/components/schemas/MapTarget"}]
       properties:
         prefix: {description: Only the keys that begin with this text., type: string}
+        after: {description: Only the keys after this one., type: string}
+        limit: {description: The greatest number of entries. A page has at most 1000., type: integer}
         cursor: {description: The cursor of the previous page., type: string}
         encoded: {description: Return encoded in place of value., type: boolean}
     MapPage:
@@ -1819,18 +1856,20 @@ components:
       properties:
         entries: {type: array, items: {$ref: "#/components/schemas/MapEntry"}}
         cursor: {description: Absent on the last page., type: string}
-        percent: {description: The share of the shards that are complete., type: integer}
+        percent: {description: "100 on the last page, and before that usually 0.", type: integer}
     MapPutRequest:
       allOf: [{$ref: "#/components/schemas/MapTarget"}]
       required: [entries]
       properties:
         entries: {description: "Of two with the same key, the later wins.", type: array, items: {$ref: "#/components/schemas/MapEntry"}}
+        if_version: {description: 'Write the only entry only if its key has this version, or with "0" if it does not exist.', type: string}
     MapPutResult:
       type: object
       required: [written, expired]
       properties:
         written: {type: integer}
         expired: {description: The entries that were skipped because their time has passed., type: integer}
+        version: {description: The new version after a write with if_version., type: string}
     FieldResult:
       type: object
       required: [outcome]

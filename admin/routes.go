@@ -80,7 +80,7 @@ var routes = []route{
 	{http.MethodGet, "/v1/kv/changes", reading, kvLines((*handler).writeChanges, "prefix", "freshness")},
 	{http.MethodGet, "/v1/kv/export", reading, kvLines((*handler).writeExport)},
 	{http.MethodPost, "/v1/kv/import", changing, endpoint{
-		parameters: []string{"prefix", "key", "type", "replace", "dry_run", "partial", "wait", "timeout", "changes", "progress"},
+		parameters: []string{"prefix", "key", "type", "replace", "whole", "dry_run", "partial", "wait", "timeout", "changes", "progress"},
 		serve:      (*handler).serveImport,
 	}},
 	{http.MethodGet, "/v1/fields", reading, fieldQuery((*handler).serveCatalog, "local")},
@@ -91,6 +91,7 @@ var routes = []route{
 	{http.MethodPost, "/v1/fields/value", changing, postUpTo(MaxKVBodyBytes, "", (*handler).writeField)},
 
 	// Sharded maps. Their reads call other members.
+	{http.MethodPost, "/v1/maps/changes", changing, endpoint{serve: (*handler).serveMapChanges}},
 	{http.MethodPost, "/v1/maps/delete", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Delete)},
 	{http.MethodPost, "/v1/maps/entries", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Page)},
 	{http.MethodPost, "/v1/maps/get", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Get)},

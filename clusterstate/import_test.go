@@ -262,6 +262,23 @@ func TestImportRefusesWhatIsCutShort(t *testing.T) {
 	}
 }
 
+func TestReplacementNeedsAnInputThatShowsItsEnd(t *testing.T) {
+	r := importRig(t, 1, 0)
+	const first, second = `{"key":"a","value":"1"}`, `{"key":"b","value":"2"}`
+	r.mustImport(0, first+"\n"+second+"\n", ImportOptions{})
+	for input, cause := range map[string]string{
+		first + "\n": "-whole",
+		`[{"key":"b","counter":1},{"key":"a","base64":"","expires_at":"0001-01-01T00:00:00Z"}]`: "never expires",
+	} {
+		if result, err := r.tryImport(0, input, ImportOptions{Replace: true}); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s gives %+v, %v", input, result, err)
+		}
+	}
+	if result := r.mustImport(0, first, ImportOptions{Replace: true, Whole: true}); result.Removed != 1 {
+		t.Errorf("a whole input gives %+v", result)
+	}
+}
+
 func TestImportNamesTheBadLine(t *testing.T) {
 	r := importRig(t, 1, 0)
 	for line, want := range map[string]string{

@@ -53,7 +53,7 @@ func TestRecipesForBackups(t *testing.T) {
 		}
 		setState := func(agent agentUnderTest, lines string) {
 			h.stdin = strings.NewReader(lines)
-			run(agent, "import", "-", "-replace")
+			run(agent, "import", "-", "-replace", "-whole")
 		}
 		setState(staging, good)
 		setState(a, good)

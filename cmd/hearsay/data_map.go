@@ -25,6 +25,14 @@ import (
 // mapTimeout is longer than a map waits for a shard by default, so that an error has the map's own reason.
 const mapTimeout = time.Minute
 
+// exitConflict: the key has another version than -if-version.
+const exitConflict = 3
+
+const mapConditionHelp = `
+
+With -if-version, the command writes only if the key has the version that "get -json" has shown,
+or with 0 if it does not exist. Otherwise its exit code is 3.`
+
 const mapWriteHelp = `
 
 Exit codes:
@@ -47,7 +55,7 @@ mapping. Put -- before a key or value that begins with a dash.`,
 		Example: `  hearsay map list
   hearsay map get links docs
   hearsay map export links > links.ndjson`,
-	}, mapListCommand(h), mapGetCommand(h), mapPutCommand(h), mapDeleteCommand(h), mapExportCommand(h), mapImportCommand(h))
+	}, mapListCommand(h), mapGetCommand(h), mapPutCommand(h), mapDeleteCommand(h), mapWatchCommand(h), mapExportCommand(h), mapImportCommand(h))
 }
 
 // mapRun is a run of a command below "hearsay map".
@@ -57,11 +65,13 @@ type mapRun struct {
 	// target has the operand MAP, and -member.
 	target typedmaps.Target
 	// node sends requests as they are.
-	node typedmaps.Poster
+	node typedmaps.Node
 	// maps sends them through Post.
 	maps typedmaps.Client
 	// isBase64 and asJSON are the flags -base64 and -json of some commands.
 	isBase64, asJSON bool
+	// ifVersion is the flag -if-version, or nil.
+	ifVersion *typedmaps.Version
 }
 
 // newMapRun completes a command whose first operand is MAP.
@@ -76,7 +86,7 @@ func newMapRun(h host, c *cobra.Command, run func(m *mapRun, ctx context.Context
 			return err
 		}
 		defer node.Close()
-		m.node = typedmaps.PosterOf[typedstate.Client](node)
+		m.node = typedmaps.NodeOf[typedstate.Client](node)
 		m.maps = typedmaps.Client{Poster: m}
 		if len(operands) > 0 {
 			m.target.Map = operands[0]
@@ -84,6 +94,8 @@ func newMapRun(h host, c *cobra.Command, run func(m *mapRun, ctx context.Context
 		err = run(m, c.Context(), operands)
 		if isRefusedWith(err, admin.CodeBadRequest) {
 			return cli.Usagef("%v", err)
+		} else if isRefusedWith(err, admin.CodeConflict) {
+			return cli.WithCode(exitConflict, err.Error())
 		}
 		return withRemedy(m.address, err)
 	}
@@ -96,6 +108,15 @@ func (m *mapRun) Post(ctx context.Context, path string, request, response any) e
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	return retryWhileNotYet(ctx, deadline, func() error { return m.node.Post(ctx, path, request, response) })
+}
+
+// withCondition adds -if-version.
+func (m *mapRun) withCondition() *mapRun {
+	m.command.Flags().Func("if-version", "write only if the key has this `version`, or with 0 if it does not exist", func(text string) error {
+		m.ifVersion = new(typedmaps.Version)
+		return m.ifVersion.UnmarshalText([]byte(text))
+	})
+	return m
 }
 
 // withKeyFlag adds -base64, and returns the command.
@@ -121,27 +142,35 @@ func (m *mapRun) note(format string, args ...any) {
 }
 
 func mapListCommand(h host) *cobra.Command {
+	var request typedmaps.PageRequest
 	m := newMapRun(h, &cobra.Command{
 		Use:   "list [MAP] [PREFIX]",
 		Short: "List the maps, or the keys and values of one",
 		Long: `Without MAP, prints each map with its type and the members that run it. During a rollout, a map
 has a line for each version of its schema.
 
-With MAP, prints its keys that begin with PREFIX, with their expiry and values, in no useful
-order. It reads the whole map, even with PREFIX.`,
-		Example: "  hearsay map list\n  hearsay map list links team/ -json",
-	}, (*mapRun).list)
-	m.command.Flags().BoolVar(&m.asJSON, "json", false, "print JSON; with MAP, one object per line: key, value and expires")
+With MAP, prints its keys that begin with PREFIX, with their expiry and values, in ascending
+order of their bytes.`,
+		Example: "  hearsay map list\n  hearsay map list links team/ -json\n  hearsay map list links -after docs -limit 100",
+	}, func(m *mapRun, ctx context.Context, operands []string) error { return m.list(ctx, operands, request) })
+	m.command.Flags().BoolVar(&m.asJSON, "json", false, "print JSON; with MAP, one object per line: key, value, expires and version")
+	m.command.Flags().StringVar(&request.After, "after", "", "print only the keys after this `key`")
+	m.command.Flags().IntVar(&request.Limit, "limit", 0, "print at most this `number` of keys")
 	return m.command
 }
 
-func (m *mapRun) list(ctx context.Context, operands []string) error {
-	if len(operands) == 0 {
+func (m *mapRun) list(ctx context.Context, operands []string, request typedmaps.PageRequest) error {
+	switch hasLimit := m.command.Flags().Changed("limit"); {
+	case len(operands) == 0 && (hasLimit || request.After != ""):
+		return cli.Usagef("-after and -limit require MAP")
+	case len(operands) == 0:
 		return m.listMaps(ctx)
+	case hasLimit && request.Limit <= 0:
+		return cli.Usagef("-limit %d: give a positive number, or omit -limit", request.Limit)
 	}
-	request := typedmaps.PageRequest{Target: m.target, Prefix: strings.Join(operands[1:], "")}
-	if !utf8.ValidString(request.Prefix) {
-		return cli.Usagef("PREFIX %q: give a UTF-8 string", request.Prefix)
+	request.Target, request.Prefix = m.target, strings.Join(operands[1:], "")
+	if !utf8.ValidString(request.Prefix) || !utf8.ValidString(request.After) {
+		return cli.Usagef("PREFIX %q, -after %q: give UTF-8 strings", request.Prefix, request.After)
 	}
 	stdout := m.command.OutOrStdout()
 	if m.asJSON {
@@ -201,7 +230,7 @@ Exit codes:
   5  Any other failure, such as a map that no member runs.`,
 		Example: "  hearsay map get links docs",
 	}, (*mapRun).get)
-	m.command.Flags().BoolVar(&m.asJSON, "json", false, "print an object with key, value and expires")
+	m.command.Flags().BoolVar(&m.asJSON, "json", false, "print an object with key, value, expires and version")
 	return withCodeForMissingKey(m.withKeyFlag())
 }
 
@@ -233,14 +262,14 @@ func mapPutCommand(h host) *cobra.Command {
 		SuggestFor: []string{"set"},
 		Short:      "Set a value from JSON",
 		Long: `Replaces the whole value of a key, and its expiry. VALUE is JSON, or "-" to read JSON from
-standard input. The command prints nothing on success.` + mapWriteHelp,
+standard input. The command prints nothing on success.` + mapConditionHelp + mapWriteHelp,
 		Example: `  hearsay map put links docs '{"url":"https://example.com/docs"}'
   hearsay map put links sale '{"url":"https://example.com/sale"}' -for 24h`,
 	}, func(m *mapRun, ctx context.Context, operands []string) error {
 		return m.put(ctx, operands[1], operands[2], ttl)
 	})
 	cli.DurationVar(m.command.Flags(), &ttl, "for", 0, "expire the key after this `time` (default: never)")
-	return m.withKeyFlag()
+	return m.withCondition().withKeyFlag()
 }
 
 func (m *mapRun) put(ctx context.Context, key, value string, ttl time.Duration) error {
@@ -264,7 +293,7 @@ func (m *mapRun) put(ctx context.Context, key, value string, ttl time.Duration) 
 	if err != nil {
 		return cli.Usagef("VALUE: %v", err)
 	}
-	_, err = m.maps.Put(ctx, typedmaps.PutRequest{Target: m.target, Entries: []typedmaps.Entry{e}})
+	_, err = m.maps.Put(ctx, typedmaps.PutRequest{Target: m.target, Entries: []typedmaps.Entry{e}, IfVersion: m.ifVersion})
 	if mayHaveWritten(err) {
 		return cli.WithCode(exitNotConverged, fmt.Sprintf("%v\nthe write may have happened", err))
 	}
@@ -300,19 +329,22 @@ func mapDeleteCommand(h host) *cobra.Command {
 		Use:        "delete MAP KEY...",
 		SuggestFor: []string{"remove", "rm"},
 		Short:      "Delete keys",
-		Long:       "Deletes the keys one by one. They need not exist. The command prints nothing on success." + mapWriteHelp,
+		Long:       "Deletes the keys one by one. They need not exist. The command prints nothing on success." + mapConditionHelp + mapWriteHelp,
 		Example:    "  hearsay map delete links docs sale",
-	}, (*mapRun).delete).withKeyFlag()
+	}, (*mapRun).delete).withCondition().withKeyFlag()
 }
 
 func (m *mapRun) delete(ctx context.Context, operands []string) error {
-	var requests []typedmaps.KeyRequest
+	if m.ifVersion != nil && len(operands) > 2 {
+		return cli.Usagef("-if-version is for one key: run the command for each")
+	}
+	var requests []typedmaps.DeleteRequest
 	for _, key := range operands[1:] {
 		request, err := m.parseKey(key)
 		if err != nil {
 			return err
 		}
-		requests = append(requests, request)
+		requests = append(requests, typedmaps.DeleteRequest{KeyRequest: request, IfVersion: m.ifVersion})
 	}
 	for done, request := range requests {
 		err := m.maps.Delete(ctx, request)

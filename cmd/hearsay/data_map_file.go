@@ -67,7 +67,7 @@ func (m *mapRun) export(ctx context.Context, _ []string) error {
 			}
 		}
 		err := out.Flush()
-		progress("exported %d keys so far (%d%%)", file.Keys, page.Percent)
+		progress("exported %d keys so far", file.Keys)
 		return err
 	})
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -160,6 +161,67 @@ func TestMapCommands(t *testing.T) {
 	})
 }
 
+func TestMapListsRangesInOrder(t *testing.T) {
+	withMapRig(t, func(r mapRig) {
+		for _, key := range strings.Fields("b/2 c a b/1 b/3 b") {
+			r.want("put words "+key+" v", exitDone)
+		}
+		for line, want := range map[string]string{
+			"": "a b b/1 b/2 b/3 c", "b/": "b/1 b/2 b/3", "-limit 2": "a b", "b/ -after b/1 -limit 1": "b/2", "b -after c": "",
+		} {
+			var keys []string
+			for _, match := range regexp.MustCompile(`"key":"(.*?)"`).FindAllStringSubmatch(r.want("list words -json "+line, exitDone), -1) {
+				keys = append(keys, match[1])
+			}
+			if got := strings.Join(keys, " "); got != want {
+				r.Errorf("list words %s prints %q, want %q", line, got, want)
+			}
+		}
+		r.want("list words -limit 0", exitUsage)
+		r.given(r.want("list words b/ -json", exitDone, `"version"`)).want("import words -", exitDone, "3 written")
+	})
+}
+
+func TestMapWritesOnACondition(t *testing.T) {
+	withMapRig(t, func(r mapRig) {
+		version := func() string {
+			return regexp.MustCompile(`"version":"(\w+)"`).FindStringSubmatch(r.want("get words k -json", exitDone) + `"version":"none"`)[1]
+		}
+		r.want("put words k first -if-version 0", exitDone)
+		r.want("put words k second -if-version 0", exitConflict, "another version")
+		first := version()
+		r.want("put words k third -if-version "+first, exitDone)
+		r.want("put words k fourth -if-version "+first, exitConflict)
+		r.want("delete words k -if-version "+first, exitConflict)
+		r.want("get words k", exitDone, "third")
+		r.want("delete words k other -if-version "+first, exitUsage, "one key")
+		r.want("delete words k -if-version=", exitUsage, "no version")
+		r.want("delete words k -if-version "+version(), exitDone)
+		r.want("get words k", exitFailure)
+	})
+}
+
+func TestMapWatchOutlivesTheMemberThatItReadsThrough(t *testing.T) {
+	withMapRig(t, func(r mapRig) {
+		other, _ := startLinks[oldLink](r.T, r.h, r.config("another"), 0)
+		r.want("put words a/1 one", exitDone)
+		watch := r.h.begin(r.T, "map", "watch", "words", "a/", "-json", "-admin", r.address)
+		time.Sleep(time.Second)
+		if err := errors.Join(other.Drain(testenv.Context(r)), other.Leave(testenv.Context(r))); err != nil {
+			r.Fatal(err)
+		}
+		r.want("put words b other", exitDone)
+		r.want("put words a/2 brief -for 5s", exitDone)
+		time.Sleep(10 * time.Second)
+		got := regexp.MustCompile(`,"(version|expires)":".*?"`).ReplaceAllString(watch.printed.String(), "")
+		want := `{"key":"a/1","value":"one"} {"complete":true} {"key":"a/2","value":"brief"} {"key":"a/2","removed":true}`
+		if strings.Join(strings.Fields(got), " ") != want {
+			r.Errorf("got %s", got)
+		}
+		r.want("watch word", exitFailure, "no member offers")
+	})
+}
+
 func TestMapExportDuringARolloutLosesNothing(t *testing.T) {
 	withMapRig(t, func(r mapRig) {
 		next, _ := startLinks[newLink](r.T, r.h, r.config("upgraded"), 0)
@@ -189,7 +251,7 @@ func TestMapExportDuringARolloutLosesNothing(t *testing.T) {
 			}
 			requireAll(r.T, r.h.mustRun(r.T, "map", "import", "links", file, "-admin", r.address), "1 written, 1 expired")
 			r.wantEncoded("\xff", "\x0a\x01x\x10\x07")
-			r.want("get links \xff -json", exitDone, strings.TrimSpace(before))
+			r.want("get links \xff -json", exitDone, regexp.MustCompile(`"expires":".*?"`).FindString(before))
 		}
 	})
 }
@@ -251,14 +313,14 @@ func TestMapImportAndExportOfManyPages(t *testing.T) {
 		r.want("get words 0000", exitFailure)
 
 		gossip.Intercept(r.node, func(ctx context.Context, call gossip.CallInfo, next func(context.Context) error) error {
-			if !call.Incoming && slices.Contains([]string{"0001", "3"}, call.Key) { // a slow write, and a slow last shard
+			if !call.Incoming && slices.Contains([]string{"0001", "0"}, call.Key) { // a slow write, and slow pages
 				time.Sleep(importProgressInterval)
 			}
 			return next(ctx)
 		})
 		r.given(`{"key":"0000","value":"replaced"}`+strings.Join(lines, "")).want("import words -", exitDone, "written 512 of 1407", "1407 written")
 		got := slices.Collect(strings.Lines(r.want("export words", exitDone, "exported ", `{"keys":1406}`)))
-		if len(got) < 2 || !slices.Equal(slices.Sorted(slices.Values(got[1:len(got)-1])), lines) {
+		if len(got) < 2 || !slices.Equal(got[1:len(got)-1], lines) {
 			r.Errorf("the %d lines of the export differ from the import", len(got))
 		}
 	})

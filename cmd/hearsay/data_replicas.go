@@ -213,7 +213,7 @@ func (r *replicasRun) exportLines(ctx context.Context, first *replicasv1.Page, w
 func (r *replicasRun) exportMap(ctx context.Context, first *replicasv1.Page, w io.Writer) error {
 	limited, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	maps := typedmaps.Client{Poster: typedmaps.PosterOf[typedstate.Client](r.node)}
+	maps := typedmaps.Client{Poster: typedmaps.NodeOf[typedstate.Client](r.node)}
 	codec, err := maps.Codec(limited, typedmaps.Target{Map: r.name, Member: r.members[0]})
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -72,6 +73,42 @@ func logOutEverywhere(ctx context.Context, sessions *sharded.Map[Session], user 
 	return nil
 }
 
+// rename changes the user of a session, and keeps its time to live.
+func rename(ctx context.Context, sessions *sharded.Map[Session], token, user string) error {
+	for {
+		item, err := sessions.GetItem(ctx, token)
+		if err != nil {
+			return err
+		}
+		item.Value.Value = user
+		if _, err := sessions.PutIf(ctx, token, item.Value, item.TTL, item.Version); !errors.Is(err, sharded.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// tokensOf returns a page of a tenant's tokens. after is the last token of the previous page, or empty.
+func tokensOf(ctx context.Context, sessions *sharded.Map[Session], tenant, after string) (tokens []string, _ error) {
+	for item, err := range sessions.Range(ctx, sharded.Keys{Prefix: tenant + "/", After: after, Limit: 100}) {
+		if err != nil {
+			return nil, err
+		}
+		tokens = append(tokens, item.Key)
+	}
+	return tokens, nil
+}
+
+// onLogOut calls a function for each session of a tenant that is deleted or expires, until ctx ends.
+func onLogOut(ctx context.Context, sessions *sharded.Map[Session], tenant string, tell func(token string)) {
+	for change, err := range sessions.Changes(ctx, tenant+"/") {
+		if err != nil {
+			log.Printf("some changes are delayed: %v", err)
+		} else if change.Removed {
+			tell(change.Key)
+		}
+	}
+}
+
 func stopSessions(ctx context.Context, node hearsay.AnyNode, store io.Closer) error {
 	return errors.Join(node.Drain(ctx), node.LeaveAndWait(ctx), store.Close())
 }
@@ -129,6 +166,26 @@ func TestSessionsSurviveRestartsOfAllAndAPartition(t *testing.T) {
 	s.want(c, "t2", false)
 	s.must(s.on(a, func() error { return logOutEverywhere(ctx, s.maps[a], "ada") }))
 	s.want(c, "t1", false)
+}
+
+func TestSessionsOfATenant(t *testing.T) {
+	testenv.Long(t)
+	s, ctx := startSite(t), context.Background()
+	a, b := s.Node("n0"), s.Node("n1")
+	var tokens, ended []string
+	b.Go(func() { onLogOut(ctx, s.maps[b], "acme", func(token string) { ended = append(ended, token) }) })
+	s.must(s.on(a, func() (err error) {
+		err = logInAll(ctx, s.maps[a], map[string]*Session{"acme/1": {}, "acme/2": {}, "acme/3": {}, "other/1": {}})
+		if err = errors.Join(err, rename(ctx, s.maps[a], "acme/2", "ada"), rename(ctx, s.maps[a], "other/1", "ada")); err == nil {
+			tokens, err = tokensOf(ctx, s.maps[a], "acme", "acme/1")
+		}
+		return err
+	}))
+	s.must(s.Run(time.Second))
+	s.must(s.on(a, func() error { return logOutEverywhere(ctx, s.maps[a], "ada") }))
+	if s.must(s.Run(time.Second)); !slices.Equal(tokens, []string{"acme/2", "acme/3"}) || !slices.Equal(ended, []string{"acme/2"}) {
+		t.Errorf("the page has %q, and %q have ended", tokens, ended)
+	}
 }
 
 // site is a simulated cluster that keeps sessions.

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/app/apptest"
 	pb "github.com/hearsay-gossip/hearsay/examples/chat/gen"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -22,17 +21,11 @@ import (
 type chat struct {
 	*apptest.Cluster
 	t *testing.T
-	// servers has the server of each member's latest process.
-	servers map[string]*server
 }
 
 func simulateChat(t *testing.T, members int) *chat {
-	c := &chat{t: t, servers: map[string]*server{}}
-	c.Cluster = apptest.Simulate(t, sim.Options{Nodes: members, Seed: testenv.Seed(1)}, func(a *app.App) (http.Handler, error) {
-		s, err := newServer(a)
-		c.servers[a.ID()] = s
-		return s.routes(), err
-	})
+	c := &chat{t: t}
+	c.Cluster = apptest.Simulate(t, sim.Options{Nodes: members, Seed: testenv.Seed(1)}, start)
 	return c
 }
 
@@ -54,19 +47,6 @@ func (c *chat) post(member, room, user, text string, status int) {
 func (c *chat) say(member, text string) {
 	c.t.Helper()
 	c.post(member, "lobby", "ada", text, http.StatusOK)
-}
-
-// storeOnly writes a line without publishing it, as a member does that crashes or gets no confirmation.
-func (c *chat) storeOnly(member, text string) {
-	c.t.Helper()
-	n := c.Node(member)
-	n.Go(func() {
-		line := &pb.Line{User: "ada", Text: text}
-		if _, err := appendLine.Call(n.Context(time.Second), c.servers[member].rooms.history, "lobby", line); err != nil {
-			c.t.Error(err)
-		}
-	})
-	c.pass(time.Second)
 }
 
 func (c *chat) wantUsers(member, want string) {
@@ -142,7 +122,7 @@ func (b *browser) wantEnd(limit time.Duration) {
 	}
 }
 
-// promptly is enough for a new subscription to become known, and far less than reloadInterval.
+// promptly is far less than idleTime.
 const promptly = 5 * time.Second
 
 func TestSimulatedLinesArriveOnceAndInOrder(t *testing.T) {
@@ -156,25 +136,15 @@ func TestSimulatedLinesArriveOnceAndInOrder(t *testing.T) {
 	bob.want(promptly, "before", "größe", "two\nlines", "local")
 }
 
-func TestSimulatedLineThatWasNotPublishedArrives(t *testing.T) {
+func TestSimulatedLineOutlivesTheMemberThatTookIt(t *testing.T) {
 	testenv.Slow(t)
 	c := simulateChat(t, 3)
 	c.say("n0", "first")
 	bob := c.open("n2", "bob")
 	bob.want(promptly, "first")
-	c.pass(promptly)
-
-	c.storeOnly("n0", "in a gap")
-	c.say("n0", "after the gap")
-	bob.want(time.Second, "in a gap", "after the gap")
-
-	c.storeOnly("n0", "before a crash")
+	c.say("n0", "before a crash")
 	c.Node("n0").Restart()
-	bob.want(reloadInterval/2, "before a crash")
-
-	c.pass(reloadInterval)
-	c.storeOnly("n1", "without any sign")
-	bob.want(reloadInterval, "without any sign")
+	bob.want(idleTime/2, "before a crash")
 }
 
 func TestSimulatedStopEndsStreamsAtOnce(t *testing.T) {

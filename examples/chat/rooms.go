@@ -4,27 +4,29 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	pb "github.com/hearsay-gossip/hearsay/examples/chat/gen"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
-	"github.com/hearsay-gossip/hearsay/topic"
 )
 
-// This file stores the lines of each room under one key, and lets any member watch that key. The map has the truth, and the topic
-// only makes it arrive quickly.
+// This file stores the lines of each room under one key, and lets any member watch that key.
 
 const (
 	keptLines = 100
-	// reloadInterval limits how late a watcher sees a line that was stored, but never published.
-	reloadInterval = 45 * time.Second
+	// idleTime is how long a watcher sends nothing.
+	idleTime = 45 * time.Second
 )
 
 type rooms struct {
 	node    hearsay.AnyNode
 	history *sharded.Map[pb.Room]
-	posted  *topic.Publisher[pb.Posted]
+
+	mu sync.Mutex
+	// watchers has, for each room, a function to wake each watcher.
+	watchers map[string][]*context.CancelFunc
 }
 
 var appendLine = sharded.NewUpdate("append", func(item *sharded.Item[pb.Room], line *pb.Line) (*pb.Line, error) {
@@ -41,77 +43,64 @@ var appendLine = sharded.NewUpdate("append", func(item *sharded.Item[pb.Room], l
 })
 
 func (r *rooms) post(ctx context.Context, room, user, text string) error {
-	line, err := appendLine.Call(ctx, r.history, room, &pb.Line{User: user, Text: text})
-	if err != nil {
-		return err
-	}
-	return r.posted.Publish(&pb.Posted{Room: room, Line: line})
+	_, err := appendLine.Call(ctx, r.history, room, &pb.Line{User: user, Text: text})
+	return err
 }
 
-// watcher follows one room for one client.
-type watcher struct {
-	rooms *rooms
-	room  string
-	// last is the number of the last line that the client has.
-	last int64
-	// send gets the new lines in order. After a reload, there may be none.
-	send func([]pb.Line) error
-}
-
-// watch sends lines until ctx ends, or the room cannot be read.
-func (w *watcher) watch(ctx context.Context) error {
-	for ctx.Err() == nil {
-		if err := w.followForAWhile(ctx); err != nil && ctx.Err() == nil {
-			return err
+// follow wakes the watchers of each room that changes, until the member stops.
+func (r *rooms) follow() {
+	for change, err := range r.history.Changes(context.Background(), "") {
+		if err != nil || change.Complete {
+			continue // the feed catches up by itself
 		}
-	}
-	return nil
-}
-
-func (w *watcher) followForAWhile(ctx context.Context) error {
-	round, cancel := w.rooms.node.WithTimeout(ctx, reloadInterval)
-	defer cancel()
-	messages, err := pb.PostedTopic.Subscribe(round, w.rooms.node) // before the load, so that nothing falls between the two
-	if err != nil {
-		return err
-	}
-	if err := w.reload(ctx); err != nil {
-		return err
-	}
-	for m := range messages {
-		if err := w.handle(ctx, m); err != nil {
-			return err
+		r.mu.Lock()
+		for _, wake := range r.watchers[change.Key] {
+			(*wake)()
 		}
+		r.mu.Unlock()
 	}
-	return nil
 }
 
-func (w *watcher) handle(ctx context.Context, m topic.Message[pb.Posted]) error {
-	switch {
-	case m.Missed || m.Value.Line == nil:
-		return w.reload(ctx)
-	case m.Value.Room != w.room || m.Value.Line.Number <= w.last:
+// watch sends the lines of a room that follow a number, until ctx ends or the room cannot be read. An idle room sends no lines.
+func (r *rooms) watch(ctx context.Context, name string, last int64, send func([]pb.Line) error) (err error) {
+	for err == nil && ctx.Err() == nil {
+		changed, end := r.untilChange(ctx, name) // before the read, so that nothing falls between the two
+		if last, err = r.sendAfter(ctx, name, last, send); err == nil {
+			_ = r.node.WaitSignal(changed, nil)
+		}
+		end()
+	}
+	if ctx.Err() != nil {
 		return nil
-	case m.Value.Line.Number > w.last+1: // a gap, as when the message of another member is slower
-		return w.reload(ctx)
 	}
-	return w.deliver([]pb.Line{*m.Value.Line})
+	return err
 }
 
-func (w *watcher) reload(ctx context.Context) error {
-	room, err := w.rooms.history.Get(ctx, w.room)
-	if errors.Is(err, sharded.ErrNotFound) {
-		return w.deliver(nil)
+func (r *rooms) sendAfter(ctx context.Context, name string, last int64, send func([]pb.Line) error) (int64, error) {
+	room, err := r.history.Get(ctx, name)
+	if err != nil && !errors.Is(err, sharded.ErrNotFound) {
+		return last, err
 	}
-	if err != nil {
-		return err
-	}
-	return w.deliver(slices.DeleteFunc(room.Lines, func(line pb.Line) bool { return line.Number <= w.last }))
-}
-
-func (w *watcher) deliver(lines []pb.Line) error {
+	lines := slices.DeleteFunc(room.GetLines(), func(line pb.Line) bool { return line.Number <= last })
 	if len(lines) > 0 {
-		w.last = lines[len(lines)-1].Number
+		last = lines[len(lines)-1].Number
 	}
-	return w.send(lines)
+	return last, send(lines)
+}
+
+// untilChange returns a context that ends when a room changes, or after idleTime.
+func (r *rooms) untilChange(ctx context.Context, name string) (_ context.Context, end func()) {
+	ctx, wake := r.node.WithTimeout(ctx, idleTime)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watchers[name] = append(r.watchers[name], &wake)
+	return ctx, func() {
+		wake()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.watchers[name] = slices.DeleteFunc(r.watchers[name], func(other *context.CancelFunc) bool { return other == &wake })
+		if len(r.watchers[name]) == 0 {
+			delete(r.watchers, name)
+		}
+	}
 }

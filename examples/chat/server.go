@@ -59,8 +59,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request, room, user strin
 			return err
 		}
 		defer leave()
-		watcher := &watcher{rooms: s.rooms, room: room, last: last, send: func(lines []pb.Line) error { return writeEvents(w, lines) }}
-		return watcher.watch(ctx)
+		return s.rooms.watch(ctx, room, last, func(lines []pb.Line) error { return writeEvents(w, lines) })
 	})
 }
 

@@ -46,7 +46,9 @@ func (m *Map[T]) offerToAdmin() error {
 	}
 	reportcalls.Serve(m.s.host)
 	err := m.s.node.HandleCalls(hearsay.Signature{Name: mapcalls.List}, all.list)
-	for _, method := range []string{mapcalls.Schema, mapcalls.Get, mapcalls.Scan, mapcalls.Put, mapcalls.Delete} {
+	for _, method := range []string{
+		mapcalls.Schema, mapcalls.Get, mapcalls.Scan, mapcalls.Range, mapcalls.Poll, mapcalls.Put, mapcalls.PutIf, mapcalls.Delete, mapcalls.DeleteIf,
+	} {
 		err = cmp.Or(err, m.s.node.HandleCalls(hearsay.Signature{Name: method, Cancelable: true}, all.handler(method)))
 	}
 	return err
@@ -130,9 +132,19 @@ func (m *Map[T]) serveAdmin(ctx context.Context, method string, request *mapsv1.
 		response.Written, err = c.put(ctx, request.Records)
 	case mapcalls.Delete:
 		_, err = c.relay(ctx, deleteMethod, string(request.Key), nil)
+	case mapcalls.Range:
+		response, err = c.list(ctx, request)
+	case mapcalls.Poll:
+		response.Changes, err = leaseholders[T]{m, c.relay}.Poll(ctx, cmp.Or(request.Poll, &mapsv1.Poll{}))
+	case mapcalls.PutIf:
+		response.Version, err = c.putIf(ctx, request)
+	case mapcalls.DeleteIf:
+		_, err = writeIf(ctx, c.relay, deleteIfMethod, string(request.Key), &shardedv1.MapPut{IfVersion: request.IfVersion})
 	}
 	if err == nil {
 		return response, nil
+	} else if err == ErrConflict {
+		return response, hearsay.WithCode(err, mapcalls.CodeConflict)
 	}
 	err = errors.New(errortext.Cause(err).Error()) // drops the code of an interceptor, which could equal one of mapcalls
 	if c.mayHaveWritten.Load() {
@@ -144,15 +156,9 @@ func (m *Map[T]) serveAdmin(ctx context.Context, method string, request *mapsv1.
 // relay makes a request of the map. The leaseholder sees this member as its caller, so a request of another member first
 // passes the interceptors here, under that member's ID.
 func (c *adminCall[T]) relay(ctx context.Context, method, key string, request []byte) (_ []byte, err error) {
-	defer func() { // a put has its own goroutine, in which a panic would end the process
-		if c.m.s.runtime.Simulated() {
-			return
-		}
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("an interceptor has panicked: %v", cause)
-		}
-	}()
-	isWrite := method == putMethod || method == deleteMethod
+	defer c.m.s.recoverInterceptor(&err)
+	handler, _ := c.m.s.keyHandler(method)
+	isWrite := !handler.isRead
 	send := func(ctx context.Context, request []byte) ([]byte, error) {
 		response, err := c.m.call(ctx, method, key, request)
 		mayHaveRun := err == nil || errors.Is(err, ErrUnconfirmed)
@@ -169,12 +175,53 @@ func (c *adminCall[T]) relay(ctx context.Context, method, key string, request []
 }
 
 func (c *adminCall[T]) get(ctx context.Context, key []byte) ([]mapsv1.Record, error) {
-	saved, err := c.relay(ctx, getMethod, string(key), nil)
-	if err != nil || len(saved) == 0 {
+	record, err := getRecord(ctx, c.relay, string(key))
+	if record == nil {
 		return nil, err
 	}
-	v, err := decodeValue(saved)
-	return []mapsv1.Record{{Key: key, Message: v.Message, Expires: v.Expires}}, err
+	return []mapsv1.Record{publicRecord(record)}, nil
+}
+
+// list returns as many records of a range as fit a response.
+func (c *adminCall[T]) list(ctx context.Context, request *mapsv1.Request) (response mapsv1.Response, err error) {
+	l := listing{
+		span: Keys{Prefix: string(request.Prefix)}.span(), shards: request.Shards,
+		limit: int(min(max(request.Limit, 1), pageKeys)), bytes: pageBytes, send: c.relay,
+	}
+	l.from = max(l.from, string(request.Key))
+	if slices.ContainsFunc(l.shards, func(shard uint32) bool { return shard >= uint32(len(c.m.s.all)) }) {
+		return response, errors.New("the map does not have these shards")
+	}
+	size := 0
+	for record, err := range c.m.records(ctx, l) {
+		if err != nil {
+			return response, err
+		}
+		next := publicRecord(record)
+		size += 1 + wire.SizeBytes(next.Size())
+		if size > pageBytes && len(response.Records) > 0 {
+			response.Next = next.Key
+			return response, nil
+		}
+		response.Records = append(response.Records, next)
+	}
+	if len(response.Records) == l.limit {
+		response.Next = []byte(successor(string(response.Records[l.limit-1].Key)))
+	}
+	return response, nil
+}
+
+func (c *adminCall[T]) putIf(ctx context.Context, request *mapsv1.Request) (uint64, error) {
+	if len(request.Records) != 1 {
+		return 0, errors.New("a conditional put takes one record")
+	}
+	r := request.Records[0]
+	if err := c.m.codec.check(r.Message); err != nil {
+		return 0, err
+	}
+	put := &shardedv1.MapPut{Message: r.Message, Expires: r.Expires, TTL: r.TTL, IfVersion: request.IfVersion}
+	version, err := writeIf(ctx, c.relay, putIfMethod, string(r.Key), put)
+	return uint64(version), err
 }
 
 func (c *adminCall[T]) scan(ctx context.Context, shard uint32, from []byte) (response mapsv1.Response, err error) {
@@ -186,10 +233,9 @@ func (c *adminCall[T]) scan(ctx context.Context, shard uint32, from []byte) (res
 	if err != nil {
 		return response, err
 	}
-	var page shardedv1.MapPage
-	err = page.MergeWithin(encoded, new(pageLimits.Budget(len(encoded))))
-	for _, r := range page.Records {
-		response.Records = append(response.Records, mapsv1.Record{Key: r.Key, Message: r.Message, Expires: r.Expires})
+	page, err := decodePage(encoded)
+	for i := range page.Records {
+		response.Records = append(response.Records, publicRecord(&page.Records[i]))
 	}
 	response.Next = page.Next
 	return response, err

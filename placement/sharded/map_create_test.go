@@ -58,16 +58,16 @@ func TestRetriedCreateClaimsNoEqualValueOfAnother(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	c.check(c.put("k", "mine", 0))
 	sh := c.services[c.words.Shards().Owner([]byte("k"))].shardOf("k")
-	op := &operation{key: "k", id: 77, isWrite: true, mayHaveRun: true, isCreation: true}
+	op := &operation{key: "k", id: 77, isWrite: true, mayHaveRun: true, isConditional: true}
 	sh.noteApplied(op, sh.Get("k").Version)
-	if sh.wasCreatedBy(op) {
+	if sh.wasWrittenBy(op) {
 		t.Error("a retry that has found the key counts as its creation")
 	}
-	op.hasCreated = true
-	if sh.noteApplied(op, sh.Get("k").Version); !sh.wasCreatedBy(op) {
+	op.hasMetCondition = true
+	if sh.noteApplied(op, sh.Get("k").Version); !sh.wasWrittenBy(op) {
 		t.Error("the creation is not remembered")
 	}
-	if c.check(c.put("k", "later", 0)); sh.wasCreatedBy(op) {
+	if c.check(c.put("k", "later", 0)); sh.wasWrittenBy(op) {
 		t.Error("a later version counts as the creation")
 	}
 }

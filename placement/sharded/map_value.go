@@ -136,9 +136,8 @@ func (c codec[T]) size(m *T) int {
 	return len(encoded)
 }
 
-// encodePut returns a MapPut, into which it encodes a message of about a size directly. It refuses what decode would refuse.
-func (c codec[T]) encodePut(m *T, size int, ttl time.Duration) ([]byte, error) {
-	rest := shardedv1.MapPut{TTL: int64(ttl)}
+// encodePut returns the MapPut rest, into which it encodes a message of about a size directly. It refuses what decode would refuse.
+func (c codec[T]) encodePut(m *T, size int, rest shardedv1.MapPut) ([]byte, error) {
 	head := append(make([]byte, 0, 1+wire.SizeBytes(size)+rest.Size()), messageTag, 0)
 	put, err := c.messages.Append(head, m)
 	if err != nil {

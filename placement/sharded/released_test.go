@@ -29,6 +29,7 @@ var releasedMessages = []samples.Kind{
 	samples.Of[shardedv1.MemberNote]("MemberNote").Stored(),
 	samples.Of[shardedv1.MapValue]("MapValue").Stored(),
 	samples.Of[shardedv1.MapPut]("MapPut"),
+	samples.Of[shardedv1.MapWritten]("MapWritten"),
 	samples.Of[shardedv1.MapScan]("MapScan"),
 	samples.Of[shardedv1.MapPage]("MapPage"),
 	samples.Of[shardedv1.MapFrame]("MapFrame").Stored(),
@@ -40,7 +41,7 @@ func TestReleasedProtocol(t *testing.T) {
 	samples.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(samples.Names(t, releasedMessages))
 	for _, method := range []string{getMethod, putMethod, createMethod, deleteMethod, scanMethod, updatePrefix,
-		syncMethod, keyMethod, batchMethod, httpMethod, pieceMethod, clockMethod} {
+		putIfMethod, deleteIfMethod, changesMethod, syncMethod, keyMethod, pollMethod, batchMethod, httpMethod, pieceMethod, clockMethod} {
 		names["method "+method] = "served"
 	}
 	names["format of notes with a quorum"] = fmt.Sprint(quorumNoteFormat)

@@ -25,14 +25,14 @@ func (sh *shard) noteApplied(op *operation, v keyindex.Version) {
 		return
 	}
 	sh.appliedRequests.Add(op.id, v.Time, sh.s.node.Now())
-	if op.hasCreated {
-		sh.appliedRequests.Add(op.creationID(), v.Time, sh.s.node.Now())
+	if op.hasMetCondition {
+		sh.appliedRequests.Add(op.successID(), v.Time, sh.s.node.Now())
 	}
 }
 
-// creationID is remembered beside the ID of a creation that has written. The ID alone does not show that, because a retry is
-// remembered even if it finds the key.
-func (op *operation) creationID() uint64 { return ^op.id }
+// successID is remembered beside the ID of a conditional request that has written. The ID alone does not show that, because a
+// retry is remembered even if its condition fails.
+func (op *operation) successID() uint64 { return ^op.id }
 
 // noteRenewal remembers that a key has got a new version without a write, by the retry of a request that changes nothing. The
 // caller holds sh.mu.
@@ -58,13 +58,14 @@ func (sh *shard) isLastWrite(key string, versionTime uint64) bool {
 	return versionTime == present
 }
 
-// wasCreatedBy reports whether the present value of a key is from an earlier attempt of a creation. The caller holds sh.mu.
-func (sh *shard) wasCreatedBy(op *operation) bool {
-	if !op.isCreation || !op.mayHaveRun {
+// wasWrittenBy reports whether the present value of a key is from an earlier attempt of a conditional request.
+// The caller holds sh.mu.
+func (sh *shard) wasWrittenBy(op *operation) bool {
+	if !op.isConditional || !op.mayHaveRun {
 		return false
 	}
-	versionTime, hasCreated := sh.appliedRequests.Times[op.creationID()]
-	return hasCreated && sh.isLastWrite(op.key, versionTime)
+	versionTime, hasMetCondition := sh.appliedRequests.Times[op.successID()]
+	return hasMetCondition && sh.isLastWrite(op.key, versionTime)
 }
 
 // checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds

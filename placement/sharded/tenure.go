@@ -59,6 +59,8 @@ type tenure struct {
 	users int
 	// waiters has the requests that wait for a confirmation.
 	waiters []*waiter
+	// feedID identifies the numbers of the shard's changes to the readers of a change feed. It is 0 until the first asks.
+	feedID uint64
 	// tombstoneHorizon is the cluster time, in microseconds, up to which all replicas are to forget their tombstones.
 	tombstoneHorizon uint64
 	// fallbackAt is when it replaces the versions that no replica can read, or zero while no key fails (repair_fallback.go).
@@ -195,6 +197,7 @@ func (sh *shard) endTenure() {
 	}
 	t.cancel()
 	t.failWaiters(ErrUnconfirmed)
+	sh.s.confirmations.wake()
 	sh.ReleaseSaved(t.confirmed, sh.Changes)
 }
 

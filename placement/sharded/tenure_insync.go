@@ -345,6 +345,9 @@ func (t *tenure) noteRecorded(record *shardedv1.InSyncSet) {
 	if t.owesReport {
 		t.s.reporter.noteBeginning(t.shard.number, t.missing, t.s.node.Now())
 	}
+	if !t.isServing() {
+		t.feedID = 0 // a takeover removes keys without a trace in the log
+	}
 	t.phase = phaseServing
 	t.waitReason = ""
 	t.confirmed = t.set.changes

@@ -152,5 +152,6 @@ func (t *textReader) checkEnd() error {
 	case t.hasTrailer && t.total != t.entries:
 		return fmt.Errorf("%w: the backup had %d entries, but now has %d", ErrIncomplete, t.total, t.entries)
 	}
+	t.ShowsEnd = t.hasTrailer || t.objects.IsArray()
 	return nil
 }

@@ -142,6 +142,9 @@ func kvEntry(f *fields) Entry {
 	e := kvValue(key, data)
 	at := new(time.Time)
 	if f.optional("expires_at", at) {
+		if at.Unix() <= 0 { // many programs write a zero time for "never"
+			f.fail(`the field "expires_at" is %s: omit it for a value that never expires`, at.Format(time.RFC3339))
+		}
 		e.Value += encodeField(tagExpiresAt, wire.NewTimestamp(*at).AppendTo(nil))
 		// Round up, so that nothing expires early, and avoid 0, which means never.
 		e.Expires = max(at.Add(time.Millisecond-1).UnixMilli(), 1)

@@ -45,15 +45,14 @@ const fileDescriptorSet = "" +
 	"1.FieldOptionsR\x05field:W\n\aservice\x12\x1f.google.protob" +
 	"uf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOp" +
 	"tionsR\aserviceB<Z:github.com/hearsay-gossip/hear" +
-	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\x8e\x04\n\nchat.pr" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\xbf\x03\n\nchat.pr" +
 	"oto\x12\achat.v1\x1a\x1chearsay/v1/annotations.proto\"8\n\x04Ro" +
 	"om\x12#\n\x05lines\x18\x01 \x03(\v2\r.chat.v1.LineR\x05lines:\v\x8a\xdb-\a\x1a\x05r" +
 	"ooms\"F\n\x04Line\x12\x16\n\x06number\x18\x01 \x01(\x03R\x06number\x12\x12\n\x04user\x18\x02 \x01" +
-	"(\tR\x04user\x12\x12\n\x04text\x18\x03 \x01(\tR\x04text\"M\n\x06Posted\x12\x12\n\x04room\x18\x01" +
-	" \x01(\tR\x04room\x12!\n\x04line\x18\x02 \x01(\v2\r.chat.v1.LineR\x04line:\f\x8a" +
-	"\xdb-\b\x12\x06posted\"\x94\x01\n\bPresence\x125\n\x06visits\x18\x01 \x03(\v2\x1d.chat." +
-	"v1.Presence.VisitsEntryR\x06visits\x1aI\n\vVisitsEntry\x12\x10" +
-	"\n\x03key\x18\x01 \x01(\x04R\x03key\x12$\n\x05value\x18\x02 \x01(\v2\x0e.chat.v1.VisitR" +
-	"\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"/\n\x05Visit\x12\x12\n\x04room\x18\x01 \x01(\tR\x04room\x12" +
-	"\x12\n\x04user\x18\x02 \x01(\tR\x04userB8Z6github.com/hearsay-gossip" +
-	"/hearsay/examples/chat/gen;pbb\x06proto3"
+	"(\tR\x04user\x12\x12\n\x04text\x18\x03 \x01(\tR\x04text\"\x94\x01\n\bPresence\x125\n\x06vis" +
+	"its\x18\x01 \x03(\v2\x1d.chat.v1.Presence.VisitsEntryR\x06visits" +
+	"\x1aI\n\vVisitsEntry\x12\x10\n\x03key\x18\x01 \x01(\x04R\x03key\x12$\n\x05value\x18\x02 \x01(\v" +
+	"2\x0e.chat.v1.VisitR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"/\n\x05Visit\x12\x12\n\x04" +
+	"room\x18\x01 \x01(\tR\x04room\x12\x12\n\x04user\x18\x02 \x01(\tR\x04userB8Z6github.c" +
+	"om/hearsay-gossip/hearsay/examples/chat/gen;pbb\x06" +
+	"proto3"

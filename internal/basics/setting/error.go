@@ -32,6 +32,7 @@ func Wrap(name string, err error) error {
 	return &Error{name, "{}: %w", []any{err}, fmt.Errorf("%s: %w", name, err)}
 }
 
+// Error has the names as they are in the format.
 func (e *Error) Error() string { return e.plain.Error() }
 
 // Unwrap leads to the errors among the arguments.
@@ -70,6 +71,7 @@ func OfTransport(network string, err error) error {
 	return &TransportError{network, err}
 }
 
+// Error begins with the network.
 func (e *TransportError) Error() string { return e.Network + ": " + e.Err.Error() }
 
 // Unwrap returns the cause.

@@ -19,7 +19,7 @@ var releasedMessages = []samples.Kind{
 func TestReleasedProtocol(t *testing.T) {
 	samples.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(samples.Names(t, releasedMessages))
-	for _, method := range []string{List, Schema, Get, Scan, Put, Delete} {
+	for _, method := range []string{List, Schema, Get, Scan, Put, Delete, Range, PutIf, DeleteIf, Poll} {
 		names["method "+method] = "served"
 	}
 	names["code of a map that does not run"] = fmt.Sprint(CodeNotRunning)

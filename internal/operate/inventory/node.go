@@ -89,11 +89,11 @@ func Remote(client *admin.Client) Node { return remote{client} }
 type remote struct{ *admin.Client }
 
 func (r remote) Catalog(ctx context.Context) (typedmaps.Catalog, error) {
-	return typedmaps.Client{Poster: typedmaps.PosterOf(r.Client)}.Catalog(ctx)
+	return typedmaps.Client{Poster: typedmaps.NodeOf(r.Client)}.Catalog(ctx)
 }
 
 func (r remote) Reports(ctx context.Context, q reportcalls.Question) (survey reportcalls.Survey, err error) {
-	err = typedmaps.PosterOf(r.Client).Post(ctx, "/v1/reports", q, &survey)
+	err = typedmaps.NodeOf(r.Client).Post(ctx, "/v1/reports", q, &survey)
 	if LimitOf(err) != NoLimit {
 		survey = r.ownReports(ctx)
 	}

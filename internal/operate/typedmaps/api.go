@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
@@ -16,6 +17,7 @@ var (
 	ErrUnknownMap  = errors.New("unknown map")
 	ErrUnknownKey  = errors.New("unknown key")
 	ErrUnconfirmed = errors.New("unconfirmed")
+	ErrConflict    = errors.New("conflict")
 )
 
 // kindError is an error that matches one of the kinds.
@@ -73,10 +75,21 @@ type KeyRequest struct {
 	Key
 }
 
+// DeleteRequest removes one key of a map.
+type DeleteRequest struct {
+	KeyRequest
+	// IfVersion, unless it is nil, is the version that the key must have.
+	IfVersion *Version `json:"if_version,omitempty"`
+}
+
 // PageRequest asks for the next keys of a map.
 type PageRequest struct {
 	Target
 	Prefix string `json:"prefix,omitempty"`
+	// After, unless empty, leaves out the keys up to this one.
+	After string `json:"after,omitempty"`
+	// Limit, unless 0, is the greatest number of entries.
+	Limit int `json:"limit,omitempty"`
 	// Cursor is that of the previous Page, or empty.
 	Cursor string `json:"cursor,omitempty"`
 	// Encoded asks for Entry.Encoded in place of Entry.Value.
@@ -88,7 +101,7 @@ type Page struct {
 	Entries []Entry `json:"entries"`
 	// Cursor is empty on the last page.
 	Cursor string `json:"cursor,omitempty"`
-	// Percent is the share of the shards that are complete.
+	// Percent is 100 on the last page. Before that, it is 0 unless a member of release 0.6 lists one shard after the other.
 	Percent int `json:"percent"`
 }
 
@@ -96,12 +109,33 @@ type Page struct {
 type PutRequest struct {
 	Target
 	Entries []Entry `json:"entries"`
+	// IfVersion, unless it is nil, is the version that the key of the only entry must have.
+	IfVersion *Version `json:"if_version,omitempty"`
 }
 
 // PutResult counts the entries of a PutRequest.
 type PutResult struct {
 	Written int `json:"written"`
 	Expired int `json:"expired"`
+	// Version is the key's new one, after a put with a condition.
+	Version Version `json:"version,omitzero"`
+}
+
+// ChangesRequest asks for the change feed of a map.
+type ChangesRequest struct {
+	Target
+	Prefix string `json:"prefix,omitempty"`
+}
+
+// Change is a line of a change feed: the state of a key, or one of two notices.
+type Change struct {
+	Entry
+	// Removed is true if the key was deleted or has expired.
+	Removed bool `json:"removed,omitempty"`
+	// Complete says that the reader has all present keys.
+	Complete bool `json:"complete,omitempty"`
+	// Failure says why some changes cannot be read until the next Complete.
+	Failure string `json:"failure,omitempty"`
 }
 
 // Poster sends a request to an admin API, and decodes the response unless that is nil.
@@ -110,8 +144,15 @@ type Poster interface {
 	Post(ctx context.Context, path string, request, response any) error
 }
 
-// PosterOf returns the Poster of an *admin.Client.
-func PosterOf[Part any](client private.Owner[Part]) Poster { return any(private.Of(client)).(Poster) }
+// Node is the admin API of a node.
+type Node interface {
+	Poster
+	// MapChanges yields the lines of a change feed until its stream ends. An error ends the loop.
+	MapChanges(ctx context.Context, request ChangesRequest) iter.Seq2[Change, error]
+}
+
+// NodeOf returns the Node of an *admin.Client.
+func NodeOf[Part any](client private.Owner[Part]) Node { return any(private.Of(client)).(Node) }
 
 // Client reaches the Service of a node.
 type Client struct{ Poster }
@@ -140,17 +181,17 @@ func (c Client) Get(ctx context.Context, r KeyRequest) (Entry, error) {
 	return post[Entry](ctx, c, "get", r)
 }
 
-// EachPage calls Service.Page until the last page, or the first error.
+// EachPage calls Service.Page until the last page, the request's limit, or the first error.
 func (c Client) EachPage(ctx context.Context, r PageRequest, use func(Page) error) error {
 	for {
 		page, err := post[Page](ctx, c, "entries", r)
 		if err == nil {
 			err = use(page)
 		}
-		if err != nil || page.Cursor == "" {
+		if err != nil || page.Cursor == "" || r.Limit > 0 && len(page.Entries) >= r.Limit {
 			return err
 		}
-		r.Cursor = page.Cursor
+		r.Cursor, r.Limit = page.Cursor, max(r.Limit-len(page.Entries), 0)
 	}
 }
 
@@ -160,7 +201,7 @@ func (c Client) Put(ctx context.Context, r PutRequest) (PutResult, error) {
 }
 
 // Delete calls Service.Delete.
-func (c Client) Delete(ctx context.Context, r KeyRequest) error {
+func (c Client) Delete(ctx context.Context, r DeleteRequest) error {
 	_, err := post[struct{}](ctx, c, "delete", r)
 	return err
 }

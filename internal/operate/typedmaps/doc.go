@@ -5,8 +5,10 @@
 // values, and convert them in the command: one schema then holds for a whole file, although the members may change theirs.
 //
 //	api.go       the requests and responses, and the client
-//	service.go   the operations, except for Put
-//	put.go       writing many keys
+//	service.go   reading and deleting one key
+//	page.go      listing keys
+//	changes.go   the change feed
+//	put.go       writing keys
 //	survey.go    which members run a map, and which of them gets a request
 //	entry.go     a key with its value in JSON
 //	codec.go     the conversion of values

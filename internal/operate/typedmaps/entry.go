@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -48,6 +49,22 @@ func (k Key) check() error {
 	return nil
 }
 
+// Version is a sharded.Version. It is a string in JSON, because many readers would round such a number.
+type Version uint64
+
+// MarshalText implements encoding.TextMarshaler.
+func (v Version) MarshalText() ([]byte, error) { return strconv.AppendUint(nil, uint64(v), 16), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (v *Version) UnmarshalText(text []byte) error {
+	number, err := strconv.ParseUint(string(text), 16, 64)
+	if err != nil {
+		return fmt.Errorf(`%.40q is no version: give that of a read, or "0" for a key that must not exist`, text)
+	}
+	*v = Version(number)
+	return nil
+}
+
 // Entry is a key with its value, in the admin API and in a file.
 type Entry struct {
 	Key
@@ -61,11 +78,13 @@ type Entry struct {
 	Expires *string `json:"expires,omitempty"`
 	// TTL is a duration that a write can have in place of Expires.
 	TTL *string `json:"ttl,omitempty"`
+	// Version is for the condition of a later write. A write ignores it, and an export has none.
+	Version Version `json:"version,omitzero"`
 }
 
 // EncodedEntry returns the entry for a record, without a Value.
 func EncodedEntry(r mapsv1.Record) Entry {
-	e := Entry{Key: KeyOf(string(r.Key)), Encoded: notNil(r.Message)}
+	e := Entry{Key: KeyOf(string(r.Key)), Encoded: notNil(r.Message), Version: Version(r.Version)}
 	if r.Expires != 0 {
 		e.Expires = new(time.UnixMicro(int64(r.Expires)).UTC().Format(time.RFC3339Nano))
 	}

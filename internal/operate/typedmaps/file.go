@@ -58,6 +58,7 @@ func BeginFile(w io.Writer, name string, codec *Codec) (*FileWriter, error) {
 // Add writes an entry that has Encoded.
 func (f *FileWriter) Add(e Entry) error {
 	f.Keys++
+	e.Version = 0
 	_, err := f.w.Write(Line(f.codec.withValue(e)))
 	return err
 }
@@ -237,6 +238,7 @@ func entryOf(fields map[string]json.RawMessage) (*Entry, error) {
 	e := &Entry{}
 	targets := map[string]any{
 		"key": &e.Text, "key_base64": &e.Binary, "encoded": &e.Encoded, "error": &e.Error, "expires": &e.Expires, "ttl": &e.TTL,
+		"version": new(string), // as in the output of a listing
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch text := fields[name]; {

@@ -3,6 +3,7 @@ package typedmaps
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
@@ -34,6 +35,20 @@ func (s *Service) Put(ctx context.Context, t Target, entries iter.Seq[Entry]) (r
 	if err != nil && result.Written > 0 {
 		err = errorf(ErrUnconfirmed, "%v", err)
 	}
+	return result, err
+}
+
+// PutIf writes an entry if its key has a version. Otherwise the error matches ErrConflict.
+func (s *Service) PutIf(ctx context.Context, t Target, e Entry, version Version) (result PutResult, err error) {
+	err = s.through(ctx, t, func(r relay) error {
+		return s.eachRecord(r.codec, slices.Values([]Entry{e}), 0, func(record mapsv1.Record) error {
+			response, err := r.call(ctx, mapcalls.PutIf, mapsv1.Request{Records: []mapsv1.Record{record}, IfVersion: uint64(version)})
+			if err == nil {
+				result = PutResult{Written: 1, Version: Version(response.Version)}
+			}
+			return err
+		})
+	})
 	return result, err
 }
 

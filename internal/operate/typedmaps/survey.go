@@ -250,11 +250,16 @@ func (r relay) call(ctx context.Context, method string, request mapsv1.Request) 
 	}
 	response, err := decodeAnswer(answers[0])
 	_, hasAnswered := errors.AsType[*hearsay.HandlerError](err)
-	isWrite := method == mapcalls.Put || method == mapcalls.Delete
+	isWrite := slices.Contains([]string{mapcalls.Put, mapcalls.PutIf, mapcalls.Delete, mapcalls.DeleteIf}, method)
+	isNew := slices.Contains([]string{mapcalls.Range, mapcalls.Poll, mapcalls.PutIf, mapcalls.DeleteIf}, method)
 	isWriteInDoubt := isWrite && !hasAnswered && !errors.Is(err, hearsay.ErrNotCalled)
 	switch code := hearsay.CodeOf(err); {
 	case err == nil:
 		return response, nil
+	case code == mapcalls.CodeConflict:
+		return response, errorf(ErrConflict, "the key has another version, so nothing was written: read it again")
+	case isNew && errors.Is(err, hearsay.ErrNoHandler): // or the member has restarted without the map
+		return response, errorf(errors.Join(errRelayGone, mapcalls.ErrTooOld), "through %q: %v", r.member, mapcalls.ErrTooOld)
 	case isWriteInDoubt, code == mapcalls.CodeUnconfirmed:
 		return response, errorf(ErrUnconfirmed, "through %q: %v", r.member, err)
 	case !hasAnswered, code == mapcalls.CodeNotRunning:

@@ -46,7 +46,7 @@ func testMixedState(c *cluster, released, today version) {
 	for _, backup := range backups {
 		write("n1", "remove", "n2")
 		write("n1", "set", "later", "x")
-		write("n2", "import", backup, "-replace")
+		write("n2", "import", backup, "-replace", "-whole")
 		write("n1", "add", "sum", "1")
 		c.requireExports("the import of "+backup, values+`{"key":"sum","counter":16}`)
 	}

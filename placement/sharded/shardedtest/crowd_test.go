@@ -44,7 +44,8 @@ func checkCrowds(t *testing.T, first, count uint64) {
 // crowd is a Map whose members make bursts of requests, so that these travel in batches. Some requests are slow, and some callers
 // give up. Members restart as planned, or meet one fault after the other:
 //
-//   - Each key is linearizable.
+//   - Each key is linearizable, also under conditional writes, and as ranges show it.
+//   - A change feed never goes back, and has the content of the map once the requests have ended (crowd_readers_test.go).
 //   - No request with a patient caller fails during a planned restart.
 //   - Soon after a fault, each key is served.
 type crowd struct {
@@ -66,6 +67,8 @@ type crowdMember struct {
 	open int
 	// isReady is true from the end of its start until its stop begins.
 	isReady bool
+	// followed is what its change feed has yielded.
+	followed map[string]string
 }
 
 const (
@@ -126,6 +129,7 @@ func (c *crowd) start(n *sim.Node) (err error) {
 		return err
 	}
 	n.Go(func() { m.isReady = m.texts.Shards().WaitSettled(context.Background()) == nil })
+	n.Go(func() { c.follow(m) })
 	var next func()
 	next = func() {
 		n.After(draw.Below(n.Rand(), 400*time.Millisecond), next)
@@ -146,6 +150,10 @@ func (m *crowdMember) delaySome(ctx context.Context, call hearsay.CallInfo, next
 }
 
 func (c *crowd) sendAny(m *crowdMember) {
+	if draw.OneIn(m.Rand(), 60) {
+		c.sendRange(m, c.isPlanned)
+		return
+	}
 	number, kinds := m.Rand().IntN(crowdKeys), []shardedtest.Kind{shardedtest.Read, shardedtest.Append}
 	if number%3 > 0 { // the others only grow, so that no later write hides a loss
 		kinds = append(kinds, shardedtest.Read, shardedtest.Put, shardedtest.Delete)
@@ -162,13 +170,16 @@ func (c *crowd) send(ctx context.Context, m *crowdMember, kind shardedtest.Kind,
 	m.Go(func() {
 		err := c.history.Do(m.ID(), kind, key, func(op shardedtest.Operation) (string, error) { return m.do(ctx, op) })
 		m.open--
-		if err != nil && mustSucceed {
+		if err != nil && mustSucceed && !errors.Is(err, sharded.ErrConflict) {
 			c.t.Errorf("%v: the %v of %s at %v has failed: %v", c.Now(), kind, key, m, err)
 		}
 	})
 }
 
 func (m *crowdMember) do(ctx context.Context, op shardedtest.Operation) (string, error) {
+	if (op.Kind == shardedtest.Append || op.Kind == shardedtest.Delete) && draw.OneIn(m.Rand(), 3) {
+		return "", m.doIfUnchanged(ctx, op)
+	}
 	word := &wire.StringValue{Value: op.Word}
 	switch op.Kind {
 	case shardedtest.Put:
@@ -181,6 +192,23 @@ func (m *crowdMember) do(ctx context.Context, op shardedtest.Operation) (string,
 	}
 	values, err := m.texts.GetMany(ctx, []string{op.Key})
 	return values[op.Key].GetValue(), err
+}
+
+// doIfUnchanged reads a key, and then writes it on a condition. A write in between would be lost by an append that ignores that.
+func (m *crowdMember) doIfUnchanged(ctx context.Context, op shardedtest.Operation) error {
+	item, err := m.texts.GetItem(ctx, op.Key)
+	switch {
+	case err != nil && err != sharded.ErrNotFound:
+		return errors.Join(err, hearsay.ErrNotCalled)
+	case op.Kind == shardedtest.Delete:
+		err = m.texts.DeleteIf(ctx, op.Key, item.Version)
+	default:
+		_, err = m.texts.PutIf(ctx, op.Key, &wire.StringValue{Value: item.Value.GetValue() + op.Word}, 0, item.Version)
+	}
+	if err == sharded.ErrConflict {
+		return errors.Join(err, hearsay.ErrNotCalled)
+	}
+	return err
 }
 
 func (c *crowd) playEpisode(n *sim.Node) {
@@ -242,4 +270,5 @@ func (c *crowd) recover() {
 		c.send(context.Background(), m, shardedtest.Read, fmt.Sprint("k", i), true)
 	}
 	c.awaitRest()
+	c.checkFeeds(m)
 }

@@ -59,6 +59,14 @@ const (
 // older data.
 func (e Entry) IsDeleted() bool { return e.Sum == deletedSum }
 
+// Tag returns a hash of the version and the data, or 0 if the key has no data. It is the same on all replicas.
+func (e Entry) Tag() uint64 {
+	if e.IsDeleted() {
+		return 0
+	}
+	return max(mix(mix(mix(e.Fence)+e.Time)+e.Sum), 1)
+}
+
 // SumOf returns the hash of a result of Store.Save.
 func SumOf(data []byte) uint64 {
 	if data == nil {

@@ -74,6 +74,7 @@ func (e *Index) Forget(horizon uint64) (keys []string) {
 			continue
 		}
 		keys = append(keys, string(e.log.key(at)))
+		e.Forgotten = max(e.Forgotten, r.change)
 		e.retire(at, stateRemoved)
 	}
 	e.log.compact(0)

@@ -2,7 +2,6 @@ package keyindex
 
 import (
 	"iter"
-	"slices"
 	"time"
 )
 
@@ -24,6 +23,8 @@ type Index struct {
 	Largest int
 	// OldestDeletion is a lower bound for the times of the tombstones, or 0 if there are none.
 	OldestDeletion uint64
+	// Forgotten is the last change whose tombstone Forget has removed.
+	Forgotten uint64
 	// NextExpiry is a lower bound for the times of expiry, or 0 if no key expires.
 	NextExpiry uint64
 
@@ -177,24 +178,4 @@ func (e *Index) selectKeys(change uint64, limit int, matches func(*record) bool)
 		}
 	}
 	return keys, e.Changes
-}
-
-// LeastKeys returns the count smallest keys that are not less than from, in order. It does not sort all keys.
-func (e *Index) LeastKeys(from string, count int) (least []string) {
-	hasBound := false // whether least[count-1] excludes all greater keys
-	for at := range e.log.liveRecordsAfter(0) {
-		key := e.log.key(at)
-		isBeyondBound := hasBound && string(key) > least[count-1]
-		if string(key) < from || isBeyondBound {
-			continue
-		}
-		least = append(least, string(key))
-		if len(least) == 2*count {
-			slices.Sort(least)
-			least = least[:count]
-			hasBound = true
-		}
-	}
-	slices.Sort(least)
-	return least[:min(len(least), count)]
 }

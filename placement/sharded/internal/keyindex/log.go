@@ -9,7 +9,7 @@ import (
 )
 
 // changeLog is the memory of an Index: a record for each change, in their order, and a hash table that finds the last record
-// of a key. It consists of three arrays without pointers. A Go map of entries would take more than twice the memory, and
+// of a key. It consists of arrays without pointers. A Go map of entries would take more than twice the memory, and
 // each garbage collection would visit every key.
 type changeLog struct {
 	// records has the last change of each key, and earlier ones until compact drops them. Only rebuild changes its capacity.
@@ -19,6 +19,8 @@ type changeLog struct {
 	// slots is a hash table with linear probing. A slot is 0, or 1 plus the position of a key's last record. It has more
 	// slots than records has capacity, so it is never full.
 	slots []uint32
+	// order has the position of any one record of each key, sorted by key. It is nil until it is needed (order.go).
+	order []uint32
 	// current and removed count the records in these states.
 	current, removed int
 }
@@ -42,7 +44,7 @@ const (
 	stateRemoved               // it has left the Index
 )
 
-// slotSeed keeps clients from choosing keys that collide. No result depends on it, because nothing iterates over the slots.
+// slotSeed keeps clients from choosing keys that collide. No result depends on it.
 var slotSeed = maphash.MakeSeed()
 
 func recordOf(e Entry) record {
@@ -123,7 +125,11 @@ func (l *changeLog) add(key []byte, r record) {
 	l.keys = append(l.keys, key...)
 	r.keyEnd = len(l.keys)
 	l.records = append(l.records, r)
-	*l.slot(key) = uint32(len(l.records))
+	slot := l.slot(key)
+	if *slot == 0 {
+		l.noteNewKey(len(l.records) - 1)
+	}
+	*slot = uint32(len(l.records))
 	if r.state == stateCurrent {
 		l.current++
 	}
@@ -163,6 +169,7 @@ func (l *changeLog) rebuild(upTo uint64) {
 			next.add(l.key(at), r)
 		}
 	}
+	next.takeOrder(l)
 	*l = next
 }
 

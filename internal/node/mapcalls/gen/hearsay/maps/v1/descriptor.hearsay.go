@@ -12,19 +12,33 @@ const _ = wire.Version2_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xfd\x05\n\x1ahearsay/maps/v1/maps.proto\x12\x0fhearsay.maps.v1" +
-	"\"\xb1\x01\n\aRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n\vschema_hash\x18" +
+	"\n\x95\v\n\x1ahearsay/maps/v1/maps.proto\x12\x0fhearsay.maps.v1" +
+	"\"\xc1\x02\n\aRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n\vschema_hash\x18" +
 	"\x02 \x01(\x06R\nschemaHash\x12\x10\n\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n\x05shard\x18\x04 \x01" +
 	"(\rR\x05shard\x121\n\arecords\x18\x05 \x03(\v2\x17.hearsay.maps.v1.Rec" +
-	"ordR\arecords\x12\x16\n\x06offset\x18\x06 \x01(\rR\x06offset\"\xb5\x01\n\bRespons" +
+	"ordR\arecords\x12\x16\n\x06offset\x18\x06 \x01(\rR\x06offset\x12\x16\n\x06prefix\x18\a" +
+	" \x01(\fR\x06prefix\x12\x14\n\x05limit\x18\b \x01(\rR\x05limit\x12\x16\n\x06shards\x18\t \x03" +
+	"(\rR\x06shards\x12\x1d\n\nif_version\x18\n \x01(\x06R\tifVersion\x12)\n\x04pol" +
+	"l\x18\v \x01(\v2\x15.hearsay.maps.v1.PollR\x04poll\"\x83\x02\n\bRespons" +
 	"e\x121\n\arecords\x18\x01 \x03(\v2\x17.hearsay.maps.v1.RecordR\arec" +
 	"ords\x12\x12\n\x04next\x18\x02 \x01(\fR\x04next\x120\n\x04maps\x18\x03 \x03(\v2\x1c.hearsay" +
 	".maps.v1.DescriptionR\x04maps\x12\x16\n\x06schema\x18\x04 \x01(\fR\x06sche" +
-	"ma\x12\x18\n\awritten\x18\x05 \x01(\rR\awritten\"`\n\x06Record\x12\x10\n\x03key\x18\x01 " +
-	"\x01(\fR\x03key\x12\x18\n\amessage\x18\x02 \x01(\fR\amessage\x12\x18\n\aexpires\x18\x03 " +
-	"\x01(\x04R\aexpires\x12\x10\n\x03ttl\x18\x04 \x01(\x03R\x03ttl\"\xa0\x01\n\vDescription\x12\x12" +
-	"\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04type\x18\x02 \x01(\tR\x04type\x12\x1f\n\vschema" +
-	"_hash\x18\x03 \x01(\x06R\nschemaHash\x12\x16\n\x06shards\x18\x04 \x01(\rR\x06shards\x12" +
-	"\x16\n\x06copies\x18\x05 \x01(\rR\x06copies\x12\x18\n\aproblem\x18\x06 \x01(\tR\aproble" +
-	"mBUZSgithub.com/hearsay-gossip/hearsay/internal/" +
-	"node/mapcalls/gen/hearsay/maps/v1;mapsv1b\x06proto3"
+	"ma\x12\x18\n\awritten\x18\x05 \x01(\rR\awritten\x12\x18\n\aversion\x18\x06 \x01(\x06R\av" +
+	"ersion\x122\n\achanges\x18\a \x01(\v2\x18.hearsay.maps.v1.Change" +
+	"sR\achanges\"z\n\x06Record\x12\x10\n\x03key\x18\x01 \x01(\fR\x03key\x12\x18\n\amessag" +
+	"e\x18\x02 \x01(\fR\amessage\x12\x18\n\aexpires\x18\x03 \x01(\x04R\aexpires\x12\x10\n\x03tt" +
+	"l\x18\x04 \x01(\x03R\x03ttl\x12\x18\n\aversion\x18\x05 \x01(\x06R\aversion\"\x85\x01\n\x04Poll\x12" +
+	"\x16\n\x06shards\x18\x01 \x01(\rR\x06shards\x12\x16\n\x06prefix\x18\x02 \x01(\fR\x06prefix\x12" +
+	"7\n\tpositions\x18\x03 \x03(\v2\x19.hearsay.maps.v1.PositionR\tp" +
+	"ositions\x12\x14\n\x05waits\x18\x04 \x01(\bR\x05waits\"k\n\bPosition\x12\x14\n\x05sh" +
+	"ard\x18\x01 \x01(\rR\x05shard\x12\x16\n\x06tenure\x18\x02 \x01(\x06R\x06tenure\x12\x16\n\x06chan" +
+	"ge\x18\x03 \x01(\x04R\x06change\x12\x19\n\bis_reset\x18\x04 \x01(\bR\aisReset\"\xa8\x01\n\a" +
+	"Changes\x12\x16\n\x06holder\x18\x01 \x01(\tR\x06holder\x127\n\tpositions\x18\x02 \x03" +
+	"(\v2\x19.hearsay.maps.v1.PositionR\tpositions\x121\n\areco" +
+	"rds\x18\x03 \x03(\v2\x17.hearsay.maps.v1.RecordR\arecords\x12\x19\n\bh" +
+	"as_more\x18\x04 \x01(\bR\ahasMore\"\xa0\x01\n\vDescription\x12\x12\n\x04name\x18\x01" +
+	" \x01(\tR\x04name\x12\x12\n\x04type\x18\x02 \x01(\tR\x04type\x12\x1f\n\vschema_hash\x18\x03 " +
+	"\x01(\x06R\nschemaHash\x12\x16\n\x06shards\x18\x04 \x01(\rR\x06shards\x12\x16\n\x06copie" +
+	"s\x18\x05 \x01(\rR\x06copies\x12\x18\n\aproblem\x18\x06 \x01(\tR\aproblemBUZSgit" +
+	"hub.com/hearsay-gossip/hearsay/internal/node/map" +
+	"calls/gen/hearsay/maps/v1;mapsv1b\x06proto3"

@@ -4,6 +4,7 @@ package mapsv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,8 @@ type Record struct {
 	Expires uint64
 	// In a write: nanoseconds from now, in place of expires.
 	TTL int64
+	// In a read: the version of the key. It is 0 from release 0.6, and in Changes for a key that was removed.
+	Version uint64
 
 	unknown wire.Unknown
 }
@@ -55,6 +58,14 @@ func (m *Record) GetTTL() int64 {
 	return 0
 }
 
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Record) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Record) String() string {
 	return wire.Text(m)
@@ -82,6 +93,9 @@ func (m *Record) Size() int {
 	}
 	if m.TTL != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.TTL))
+	}
+	if m.Version != 0 {
+		n += 9
 	}
 	return n
 }
@@ -125,6 +139,9 @@ func (m *Record) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
+	}
+	if v := m.Version; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x29), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -218,6 +235,14 @@ func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TTL = 0
 	}
+	// version
+	if i+8 < len(b) && b[i] == 0x29 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Version = v
+	} else {
+		m.Version = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -265,6 +290,13 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TTL = int64(v)
+		case 0x29:
+			// version
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Version = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -297,6 +329,9 @@ func (m *Record) Equal(o *Record) bool {
 	if m.TTL != o.TTL {
 		return false
 	}
+	if m.Version != o.Version {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -321,6 +356,7 @@ func (m *Record) CopyFrom(o *Record) {
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
 	c.TTL = o.TTL
+	c.Version = o.Version
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -22,6 +22,12 @@ type Request struct {
 	Records    []Record
 	// The number of bytes of the schema that the caller has.
 	Offset uint32
+	Prefix []byte
+	Limit  uint32
+	// The shards of a range, or none for all.
+	Shards    []uint32
+	IfVersion uint64
+	Poll      *Poll
 
 	unknown wire.Unknown
 }
@@ -74,6 +80,46 @@ func (m *Request) GetOffset() uint32 {
 	return 0
 }
 
+// GetPrefix returns Prefix, or the zero value if it is absent or m is nil.
+func (m *Request) GetPrefix() []byte {
+	if m != nil {
+		return m.Prefix
+	}
+	return nil
+}
+
+// GetLimit returns Limit, or the zero value if it is absent or m is nil.
+func (m *Request) GetLimit() uint32 {
+	if m != nil {
+		return m.Limit
+	}
+	return 0
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *Request) GetShards() []uint32 {
+	if m != nil {
+		return m.Shards
+	}
+	return nil
+}
+
+// GetIfVersion returns IfVersion, or the zero value if it is absent or m is nil.
+func (m *Request) GetIfVersion() uint64 {
+	if m != nil {
+		return m.IfVersion
+	}
+	return 0
+}
+
+// GetPoll returns Poll, or the zero value if it is absent or m is nil.
+func (m *Request) GetPoll() *Poll {
+	if m != nil {
+		return m.Poll
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Request) String() string {
 	return wire.Text(m)
@@ -107,6 +153,25 @@ func (m *Request) Size() int {
 	}
 	if m.Offset != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Offset))
+	}
+	if len(m.Prefix) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Prefix))
+	}
+	if m.Limit != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Limit))
+	}
+	if len(m.Shards) > 0 {
+		size := 0
+		for _, v := range m.Shards {
+			size += wire.SizeVarint(uint64(v))
+		}
+		n += 1 + wire.SizeBytes(size)
+	}
+	if m.IfVersion != 0 {
+		n += 9
+	}
+	if m.Poll != nil {
+		n += 1 + wire.SizeBytes(m.Poll.Size())
 	}
 	return n
 }
@@ -159,6 +224,38 @@ func (m *Request) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x30), v)
 		}
+	}
+	if n := len(m.Prefix); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x3a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x3a), uint64(n))
+		}
+		b = append(b, m.Prefix...)
+	}
+	if v := uint64(m.Limit); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x40, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x40), v)
+		}
+	}
+	if len(m.Shards) > 0 {
+		b = append(b, 0x4a, 0)
+		start := len(b)
+		for _, x := range m.Shards {
+			b = wire.AppendVarint(b, uint64(x))
+		}
+		b = wire.EndLength(b, start)
+	}
+	if v := m.IfVersion; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x51), v)
+	}
+	if m.Poll != nil {
+		b = append(b, 0x5a, 0)
+		start := len(b)
+		b = m.Poll.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -267,12 +364,12 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(88) {
+		if !budget.EnterItem(96) {
 			return wire.ErrLimit
 		}
 		k := len(m.Records)
 		if k == cap(m.Records) {
-			m.Records = wire.Grow(m.Records, b[start:], 0x2a, 88, budget)
+			m.Records = wire.Grow(m.Records, b[start:], 0x2a, 96, budget)
 		}
 		m.Records = m.Records[:k+1]
 		if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -292,6 +389,97 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Offset = uint32(v)
 	} else {
 		m.Offset = 0
+	}
+	// prefix
+	if i+1 < len(b) && b[i] == 0x3a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.Prefix = append(m.Prefix[:0], s...)
+	} else {
+		m.Prefix = m.Prefix[:0]
+	}
+	// limit
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Limit = uint32(v)
+	} else {
+		m.Limit = 0
+	}
+	// shards
+	m.Shards = m.Shards[:0]
+	for i+1 < len(b) && b[i] == 0x4a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		k := wire.CountVarints(s)
+		if !budget.Charge(k, 4) {
+			return wire.ErrLimit
+		}
+		m.Shards = wire.GrowBy(m.Shards, k, k, 4, budget)
+		for at := 0; at < len(s); {
+			var v uint64
+			if v, at = wire.Varint(s, at); at < 0 {
+				return wire.Err(at)
+			}
+			m.Shards = append(m.Shards, uint32(v))
+		}
+	}
+	// if_version
+	if i+8 < len(b) && b[i] == 0x51 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.IfVersion = v
+	} else {
+		m.IfVersion = 0
+	}
+	// poll
+	if i+1 < len(b) && b[i] == 0x5a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(88) {
+			return wire.ErrLimit
+		}
+		if m.Poll == nil {
+			m.Poll = new(Poll)
+		}
+		if err := m.Poll.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Poll = nil
 	}
 	m.unknown.Truncate()
 	if i < len(b) {
@@ -351,12 +539,12 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(88) {
+			if !budget.EnterItem(96) {
 				return wire.ErrLimit
 			}
 			k := len(m.Records)
 			if k == cap(m.Records) {
-				m.Records = wire.Grow(m.Records, b[start:], 0x2a, 88, budget)
+				m.Records = wire.Grow(m.Records, b[start:], 0x2a, 96, budget)
 			}
 			m.Records = m.Records[:k+1]
 			if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -370,6 +558,84 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Offset = uint32(v)
+		case 0x3a:
+			// prefix
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Prefix = append(m.Prefix[:0], s...)
+		case 0x40:
+			// limit
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Limit = uint32(v)
+		case 0x48:
+			// shards
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.Charge(1, 4) {
+				return wire.ErrLimit
+			}
+			if len(m.Shards) == cap(m.Shards) {
+				m.Shards = wire.Grow(m.Shards, b[start:], 0x48, 4, budget)
+			}
+			m.Shards = append(m.Shards, uint32(v))
+		case 0x4a:
+			// shards, packed
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			k := wire.CountVarints(s)
+			if !budget.Charge(k, 4) {
+				return wire.ErrLimit
+			}
+			m.Shards = wire.GrowBy(m.Shards, k, k, 4, budget)
+			for at := 0; at < len(s); {
+				var v uint64
+				if v, at = wire.Varint(s, at); at < 0 {
+					return wire.Err(at)
+				}
+				m.Shards = append(m.Shards, uint32(v))
+			}
+		case 0x51:
+			// if_version
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IfVersion = v
+		case 0x5a:
+			// poll
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Poll != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Poll.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(88) {
+					return wire.ErrLimit
+				}
+				if m.Poll == nil {
+					m.Poll = new(Poll)
+				}
+				if err := m.Poll.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -413,6 +679,21 @@ func (m *Request) Equal(o *Request) bool {
 	if m.Offset != o.Offset {
 		return false
 	}
+	if !bytes.Equal(m.Prefix, o.Prefix) {
+		return false
+	}
+	if m.Limit != o.Limit {
+		return false
+	}
+	if !slices.Equal(m.Shards, o.Shards) {
+		return false
+	}
+	if m.IfVersion != o.IfVersion {
+		return false
+	}
+	if (m.Poll == nil) != (o.Poll == nil) || m.Poll != nil && !m.Poll.Equal(o.Poll) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -442,6 +723,11 @@ func (m *Request) CopyFrom(o *Request) {
 		c.Records[i].CopyFrom(&o.Records[i])
 	}
 	c.Offset = o.Offset
+	c.Prefix = slices.Clone(o.Prefix)
+	c.Limit = o.Limit
+	c.Shards = slices.Clone(o.Shards)
+	c.IfVersion = o.IfVersion
+	c.Poll = o.Poll.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

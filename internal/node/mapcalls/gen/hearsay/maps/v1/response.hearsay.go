@@ -4,6 +4,7 @@ package mapsv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -13,13 +14,16 @@ import (
 // Response is the response of all methods.
 type Response struct {
 	Records []Record
-	// The key at which the next page begins, or empty after the last page of a shard.
+	// The key at which the next page begins, or empty after the last page.
 	Next []byte
 	Maps []Description
 	// A part of an encoded FileDescriptorSet, or empty after the last part.
 	Schema []byte
 	// The number of records that were written. The others had expired.
 	Written uint32
+	// The version that a conditional write has given its key.
+	Version uint64
+	Changes *Changes
 
 	unknown wire.Unknown
 }
@@ -64,6 +68,22 @@ func (m *Response) GetWritten() uint32 {
 	return 0
 }
 
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Response) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetChanges returns Changes, or the zero value if it is absent or m is nil.
+func (m *Response) GetChanges() *Changes {
+	if m != nil {
+		return m.Changes
+	}
+	return nil
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Response) String() string {
 	return wire.Text(m)
@@ -94,6 +114,12 @@ func (m *Response) Size() int {
 	}
 	if m.Written != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Written))
+	}
+	if m.Version != 0 {
+		n += 9
+	}
+	if m.Changes != nil {
+		n += 1 + wire.SizeBytes(m.Changes.Size())
 	}
 	return n
 }
@@ -143,6 +169,15 @@ func (m *Response) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
 	}
+	if v := m.Version; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x31), v)
+	}
+	if m.Changes != nil {
+		b = append(b, 0x3a, 0)
+		start := len(b)
+		b = m.Changes.AppendTo(b)
+		b = wire.EndLength(b, start)
+	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
 	}
@@ -190,12 +225,12 @@ func (m *Response) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(88) {
+		if !budget.EnterItem(96) {
 			return wire.ErrLimit
 		}
 		k := len(m.Records)
 		if k == cap(m.Records) {
-			m.Records = wire.Grow(m.Records, b[start:], 0x0a, 88, budget)
+			m.Records = wire.Grow(m.Records, b[start:], 0x0a, 96, budget)
 		}
 		m.Records = m.Records[:k+1]
 		if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -278,6 +313,40 @@ func (m *Response) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Written = 0
 	}
+	// version
+	if i+8 < len(b) && b[i] == 0x31 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Version = v
+	} else {
+		m.Version = 0
+	}
+	// changes
+	if i+1 < len(b) && b[i] == 0x3a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(96) {
+			return wire.ErrLimit
+		}
+		if m.Changes == nil {
+			m.Changes = new(Changes)
+		}
+		if err := m.Changes.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Changes = nil
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -303,12 +372,12 @@ func (m *Response) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(88) {
+			if !budget.EnterItem(96) {
 				return wire.ErrLimit
 			}
 			k := len(m.Records)
 			if k == cap(m.Records) {
-				m.Records = wire.Grow(m.Records, b[start:], 0x0a, 88, budget)
+				m.Records = wire.Grow(m.Records, b[start:], 0x0a, 96, budget)
 			}
 			m.Records = m.Records[:k+1]
 			if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -354,6 +423,39 @@ func (m *Response) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Written = uint32(v)
+		case 0x31:
+			// version
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Version = v
+		case 0x3a:
+			// changes
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Changes != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Changes.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(96) {
+					return wire.ErrLimit
+				}
+				if m.Changes == nil {
+					m.Changes = new(Changes)
+				}
+				if err := m.Changes.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -399,6 +501,12 @@ func (m *Response) Equal(o *Response) bool {
 	if m.Written != o.Written {
 		return false
 	}
+	if m.Version != o.Version {
+		return false
+	}
+	if (m.Changes == nil) != (o.Changes == nil) || m.Changes != nil && !m.Changes.Equal(o.Changes) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -430,6 +538,8 @@ func (m *Response) CopyFrom(o *Response) {
 	}
 	c.Schema = slices.Clone(o.Schema)
 	c.Written = o.Written
+	c.Version = o.Version
+	c.Changes = o.Changes.Clone()
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -168,12 +168,12 @@ func (m *MapFrame) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(80) {
+		if !budget.EnterItem(88) {
 			return wire.ErrLimit
 		}
 		k := len(m.Records)
 		if k == cap(m.Records) {
-			m.Records = wire.Grow(m.Records, b[start:], 0x12, 80, budget)
+			m.Records = wire.Grow(m.Records, b[start:], 0x12, 88, budget)
 		}
 		m.Records = m.Records[:k+1]
 		if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -231,12 +231,12 @@ func (m *MapFrame) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(80) {
+			if !budget.EnterItem(88) {
 				return wire.ErrLimit
 			}
 			k := len(m.Records)
 			if k == cap(m.Records) {
-				m.Records = wire.Grow(m.Records, b[start:], 0x12, 80, budget)
+				m.Records = wire.Grow(m.Records, b[start:], 0x12, 88, budget)
 			}
 			m.Records = m.Records[:k+1]
 			if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {

@@ -10,11 +10,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// MapPage has some keys of a shard, in order.
+// MapPage has some keys of one or more shards, in order.
 type MapPage struct {
 	Records []MapRecord
 	// The MapScan.from of the next page, or empty after the last one.
 	Next []byte
+	// Those of MapScan.more_shards that the page includes.
+	MoreShards []uint32
 
 	unknown wire.Unknown
 }
@@ -31,6 +33,14 @@ func (m *MapPage) GetRecords() []MapRecord {
 func (m *MapPage) GetNext() []byte {
 	if m != nil {
 		return m.Next
+	}
+	return nil
+}
+
+// GetMoreShards returns MoreShards, or the zero value if it is absent or m is nil.
+func (m *MapPage) GetMoreShards() []uint32 {
+	if m != nil {
+		return m.MoreShards
 	}
 	return nil
 }
@@ -56,6 +66,13 @@ func (m *MapPage) Size() int {
 	}
 	if len(m.Next) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Next))
+	}
+	if len(m.MoreShards) > 0 {
+		size := 0
+		for _, v := range m.MoreShards {
+			size += wire.SizeVarint(uint64(v))
+		}
+		n += 1 + wire.SizeBytes(size)
 	}
 	return n
 }
@@ -83,6 +100,14 @@ func (m *MapPage) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x12), uint64(n))
 		}
 		b = append(b, m.Next...)
+	}
+	if len(m.MoreShards) > 0 {
+		b = append(b, 0x1a, 0)
+		start := len(b)
+		for _, x := range m.MoreShards {
+			b = wire.AppendVarint(b, uint64(x))
+		}
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -131,12 +156,12 @@ func (m *MapPage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(80) {
+		if !budget.EnterItem(88) {
 			return wire.ErrLimit
 		}
 		k := len(m.Records)
 		if k == cap(m.Records) {
-			m.Records = wire.Grow(m.Records, b[start:], 0x0a, 80, budget)
+			m.Records = wire.Grow(m.Records, b[start:], 0x0a, 88, budget)
 		}
 		m.Records = m.Records[:k+1]
 		if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -160,6 +185,33 @@ func (m *MapPage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Next = append(m.Next[:0], s...)
 	} else {
 		m.Next = m.Next[:0]
+	}
+	// more_shards
+	m.MoreShards = m.MoreShards[:0]
+	for i+1 < len(b) && b[i] == 0x1a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		k := wire.CountVarints(s)
+		if !budget.Charge(k, 4) {
+			return wire.ErrLimit
+		}
+		m.MoreShards = wire.GrowBy(m.MoreShards, k, k, 4, budget)
+		for at := 0; at < len(s); {
+			var v uint64
+			if v, at = wire.Varint(s, at); at < 0 {
+				return wire.Err(at)
+			}
+			m.MoreShards = append(m.MoreShards, uint32(v))
+		}
 	}
 	m.unknown.Truncate()
 	if i < len(b) {
@@ -186,12 +238,12 @@ func (m *MapPage) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(80) {
+			if !budget.EnterItem(88) {
 				return wire.ErrLimit
 			}
 			k := len(m.Records)
 			if k == cap(m.Records) {
-				m.Records = wire.Grow(m.Records, b[start:], 0x0a, 80, budget)
+				m.Records = wire.Grow(m.Records, b[start:], 0x0a, 88, budget)
 			}
 			m.Records = m.Records[:k+1]
 			if err := m.Records[k].UnmarshalWithin(s, budget); err != nil {
@@ -205,6 +257,37 @@ func (m *MapPage) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Next = append(m.Next[:0], s...)
+		case 0x18:
+			// more_shards
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.Charge(1, 4) {
+				return wire.ErrLimit
+			}
+			if len(m.MoreShards) == cap(m.MoreShards) {
+				m.MoreShards = wire.Grow(m.MoreShards, b[start:], 0x18, 4, budget)
+			}
+			m.MoreShards = append(m.MoreShards, uint32(v))
+		case 0x1a:
+			// more_shards, packed
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			k := wire.CountVarints(s)
+			if !budget.Charge(k, 4) {
+				return wire.ErrLimit
+			}
+			m.MoreShards = wire.GrowBy(m.MoreShards, k, k, 4, budget)
+			for at := 0; at < len(s); {
+				var v uint64
+				if v, at = wire.Varint(s, at); at < 0 {
+					return wire.Err(at)
+				}
+				m.MoreShards = append(m.MoreShards, uint32(v))
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -236,6 +319,9 @@ func (m *MapPage) Equal(o *MapPage) bool {
 	if !bytes.Equal(m.Next, o.Next) {
 		return false
 	}
+	if !slices.Equal(m.MoreShards, o.MoreShards) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -261,6 +347,7 @@ func (m *MapPage) CopyFrom(o *MapPage) {
 		c.Records[i].CopyFrom(&o.Records[i])
 	}
 	c.Next = slices.Clone(o.Next)
+	c.MoreShards = slices.Clone(o.MoreShards)
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -17,6 +18,8 @@ type MapPut struct {
 	Expires uint64
 	// Nanoseconds from now on the holder's clock. It replaces expires, unless it is 0.
 	TTL int64
+	// In a conditional put or delete: the version that the key must have.
+	IfVersion uint64
 
 	unknown wire.Unknown
 }
@@ -45,6 +48,14 @@ func (m *MapPut) GetTTL() int64 {
 	return 0
 }
 
+// GetIfVersion returns IfVersion, or the zero value if it is absent or m is nil.
+func (m *MapPut) GetIfVersion() uint64 {
+	if m != nil {
+		return m.IfVersion
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *MapPut) String() string {
 	return wire.Text(m)
@@ -69,6 +80,9 @@ func (m *MapPut) Size() int {
 	}
 	if m.TTL != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.TTL))
+	}
+	if m.IfVersion != 0 {
+		n += 9
 	}
 	return n
 }
@@ -104,6 +118,9 @@ func (m *MapPut) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
+	}
+	if v := m.IfVersion; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x21), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -180,6 +197,14 @@ func (m *MapPut) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TTL = 0
 	}
+	// if_version
+	if i+8 < len(b) && b[i] == 0x21 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.IfVersion = v
+	} else {
+		m.IfVersion = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -220,6 +245,13 @@ func (m *MapPut) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TTL = int64(v)
+		case 0x21:
+			// if_version
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IfVersion = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -249,6 +281,9 @@ func (m *MapPut) Equal(o *MapPut) bool {
 	if m.TTL != o.TTL {
 		return false
 	}
+	if m.IfVersion != o.IfVersion {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -272,6 +307,7 @@ func (m *MapPut) CopyFrom(o *MapPut) {
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
 	c.TTL = o.TTL
+	c.IfVersion = o.IfVersion
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -15,6 +16,8 @@ type MapRecord struct {
 	Key     []byte
 	Message []byte
 	Expires uint64
+	// The version of the key. It is 0 in an export, and from release 0.6.
+	Version uint64
 
 	unknown wire.Unknown
 }
@@ -43,6 +46,14 @@ func (m *MapRecord) GetExpires() uint64 {
 	return 0
 }
 
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *MapRecord) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *MapRecord) String() string {
 	return wire.Text(m)
@@ -67,6 +78,9 @@ func (m *MapRecord) Size() int {
 	}
 	if m.Expires != 0 {
 		n += 1 + wire.SizeVarint(m.Expires)
+	}
+	if m.Version != 0 {
+		n += 9
 	}
 	return n
 }
@@ -103,6 +117,9 @@ func (m *MapRecord) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
+	}
+	if v := m.Version; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x21), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -183,6 +200,14 @@ func (m *MapRecord) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Expires = 0
 	}
+	// version
+	if i+8 < len(b) && b[i] == 0x21 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Version = v
+	} else {
+		m.Version = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -223,6 +248,13 @@ func (m *MapRecord) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Expires = v
+		case 0x21:
+			// version
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Version = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -252,6 +284,9 @@ func (m *MapRecord) Equal(o *MapRecord) bool {
 	if m.Expires != o.Expires {
 		return false
 	}
+	if m.Version != o.Version {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -275,6 +310,7 @@ func (m *MapRecord) CopyFrom(o *MapRecord) {
 	c.Key = slices.Clone(o.Key)
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
+	c.Version = o.Version
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

@@ -16,6 +16,13 @@ type MapScan struct {
 	Shards uint32
 	// The least key that is wanted.
 	From []byte
+	// The least key that is no longer wanted, or empty.
+	To []byte
+	// The number and the size of the records that are wanted, or 0 for a full page.
+	Limit uint32
+	Bytes uint32
+	// Further shards that the caller expects at this holder.
+	MoreShards []uint32
 
 	unknown wire.Unknown
 }
@@ -32,6 +39,38 @@ func (m *MapScan) GetShards() uint32 {
 func (m *MapScan) GetFrom() []byte {
 	if m != nil {
 		return m.From
+	}
+	return nil
+}
+
+// GetTo returns To, or the zero value if it is absent or m is nil.
+func (m *MapScan) GetTo() []byte {
+	if m != nil {
+		return m.To
+	}
+	return nil
+}
+
+// GetLimit returns Limit, or the zero value if it is absent or m is nil.
+func (m *MapScan) GetLimit() uint32 {
+	if m != nil {
+		return m.Limit
+	}
+	return 0
+}
+
+// GetBytes returns Bytes, or the zero value if it is absent or m is nil.
+func (m *MapScan) GetBytes() uint32 {
+	if m != nil {
+		return m.Bytes
+	}
+	return 0
+}
+
+// GetMoreShards returns MoreShards, or the zero value if it is absent or m is nil.
+func (m *MapScan) GetMoreShards() []uint32 {
+	if m != nil {
+		return m.MoreShards
 	}
 	return nil
 }
@@ -57,6 +96,22 @@ func (m *MapScan) Size() int {
 	}
 	if len(m.From) > 0 {
 		n += 1 + wire.SizeBytes(len(m.From))
+	}
+	if len(m.To) > 0 {
+		n += 1 + wire.SizeBytes(len(m.To))
+	}
+	if m.Limit != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Limit))
+	}
+	if m.Bytes != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Bytes))
+	}
+	if len(m.MoreShards) > 0 {
+		size := 0
+		for _, v := range m.MoreShards {
+			size += wire.SizeVarint(uint64(v))
+		}
+		n += 1 + wire.SizeBytes(size)
 	}
 	return n
 }
@@ -85,6 +140,36 @@ func (m *MapScan) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x12), uint64(n))
 		}
 		b = append(b, m.From...)
+	}
+	if n := len(m.To); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x1a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x1a), uint64(n))
+		}
+		b = append(b, m.To...)
+	}
+	if v := uint64(m.Limit); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
+	}
+	if v := uint64(m.Bytes); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
+	}
+	if len(m.MoreShards) > 0 {
+		b = append(b, 0x32, 0)
+		start := len(b)
+		for _, x := range m.MoreShards {
+			b = wire.AppendVarint(b, uint64(x))
+		}
+		b = wire.EndLength(b, start)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -148,6 +233,76 @@ func (m *MapScan) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.From = m.From[:0]
 	}
+	// to
+	if i+1 < len(b) && b[i] == 0x1a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.To = append(m.To[:0], s...)
+	} else {
+		m.To = m.To[:0]
+	}
+	// limit
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Limit = uint32(v)
+	} else {
+		m.Limit = 0
+	}
+	// bytes
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Bytes = uint32(v)
+	} else {
+		m.Bytes = 0
+	}
+	// more_shards
+	m.MoreShards = m.MoreShards[:0]
+	for i+1 < len(b) && b[i] == 0x32 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		k := wire.CountVarints(s)
+		if !budget.Charge(k, 4) {
+			return wire.ErrLimit
+		}
+		m.MoreShards = wire.GrowBy(m.MoreShards, k, k, 4, budget)
+		for at := 0; at < len(s); {
+			var v uint64
+			if v, at = wire.Varint(s, at); at < 0 {
+				return wire.Err(at)
+			}
+			m.MoreShards = append(m.MoreShards, uint32(v))
+		}
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -181,6 +336,58 @@ func (m *MapScan) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.From = append(m.From[:0], s...)
+		case 0x1a:
+			// to
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.To = append(m.To[:0], s...)
+		case 0x20:
+			// limit
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Limit = uint32(v)
+		case 0x28:
+			// bytes
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Bytes = uint32(v)
+		case 0x30:
+			// more_shards
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.Charge(1, 4) {
+				return wire.ErrLimit
+			}
+			if len(m.MoreShards) == cap(m.MoreShards) {
+				m.MoreShards = wire.Grow(m.MoreShards, b[start:], 0x30, 4, budget)
+			}
+			m.MoreShards = append(m.MoreShards, uint32(v))
+		case 0x32:
+			// more_shards, packed
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			k := wire.CountVarints(s)
+			if !budget.Charge(k, 4) {
+				return wire.ErrLimit
+			}
+			m.MoreShards = wire.GrowBy(m.MoreShards, k, k, 4, budget)
+			for at := 0; at < len(s); {
+				var v uint64
+				if v, at = wire.Varint(s, at); at < 0 {
+					return wire.Err(at)
+				}
+				m.MoreShards = append(m.MoreShards, uint32(v))
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -207,6 +414,18 @@ func (m *MapScan) Equal(o *MapScan) bool {
 	if !bytes.Equal(m.From, o.From) {
 		return false
 	}
+	if !bytes.Equal(m.To, o.To) {
+		return false
+	}
+	if m.Limit != o.Limit {
+		return false
+	}
+	if m.Bytes != o.Bytes {
+		return false
+	}
+	if !slices.Equal(m.MoreShards, o.MoreShards) {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -229,6 +448,10 @@ func (m *MapScan) CopyFrom(o *MapScan) {
 	var c MapScan
 	c.Shards = o.Shards
 	c.From = slices.Clone(o.From)
+	c.To = slices.Clone(o.To)
+	c.Limit = o.Limit
+	c.Bytes = o.Bytes
+	c.MoreShards = slices.Clone(o.MoreShards)
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

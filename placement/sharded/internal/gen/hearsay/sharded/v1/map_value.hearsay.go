@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,8 @@ type MapValue struct {
 	Message []byte
 	// The time of expiry in microseconds since 1970, or 0.
 	Expires uint64
+	// The version of the key, in the response to a get that has asked for it. It is never stored.
+	Version uint64
 
 	unknown wire.Unknown
 }
@@ -32,6 +35,14 @@ func (m *MapValue) GetMessage() []byte {
 func (m *MapValue) GetExpires() uint64 {
 	if m != nil {
 		return m.Expires
+	}
+	return 0
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *MapValue) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
 	}
 	return 0
 }
@@ -57,6 +68,9 @@ func (m *MapValue) Size() int {
 	}
 	if m.Expires != 0 {
 		n += 1 + wire.SizeVarint(m.Expires)
+	}
+	if m.Version != 0 {
+		n += 9
 	}
 	return n
 }
@@ -85,6 +99,9 @@ func (m *MapValue) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
+	}
+	if v := m.Version; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x19), v)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -148,6 +165,14 @@ func (m *MapValue) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Expires = 0
 	}
+	// version
+	if i+8 < len(b) && b[i] == 0x19 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Version = v
+	} else {
+		m.Version = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -181,6 +206,13 @@ func (m *MapValue) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Expires = v
+		case 0x19:
+			// version
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Version = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -207,6 +239,9 @@ func (m *MapValue) Equal(o *MapValue) bool {
 	if m.Expires != o.Expires {
 		return false
 	}
+	if m.Version != o.Version {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -229,6 +264,7 @@ func (m *MapValue) CopyFrom(o *MapValue) {
 	var c MapValue
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
+	c.Version = o.Version
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
