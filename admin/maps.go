@@ -44,8 +44,8 @@ func mapEndpoint[Request, Response any](
 // mapPutRequest is a typedmaps.PutRequest as the node keeps it.
 type mapPutRequest struct {
 	typedmaps.Target
-	Entries   mapEntries         `json:"entries"`
-	IfVersion *typedmaps.Version `json:"if_version"`
+	Entries   mapEntries          `json:"entries"`
+	IfVersion typedmaps.Condition `json:"if_version"`
 }
 
 // mapEntries are the entries of a mapPutRequest.
@@ -58,13 +58,13 @@ func putMapEntries(s *typedmaps.Service, ctx context.Context, r mapPutRequest) (
 	if r.Entries.array == nil {
 		return typedmaps.PutResult{}, newError(CodeBadRequest, `entries is missing: give a list such as [{"key":"a","value":{}}]`)
 	}
-	if r.IfVersion == nil {
+	if !r.IfVersion.IsSet {
 		return s.Put(ctx, r.Target, r.Entries.all())
 	}
 	if r.Entries.length != 1 {
 		return typedmaps.PutResult{}, newError(CodeBadRequest, "if_version is for one key, and there are %d entries: send a request for each", r.Entries.length)
 	}
-	return s.PutIf(ctx, r.Target, slices.Collect(r.Entries.all())[0], *r.IfVersion)
+	return s.PutIf(ctx, r.Target, slices.Collect(r.Entries.all())[0], r.IfVersion.Version)
 }
 
 // serveMapChanges writes changes until the client disconnects or the node ends. Nothing waits for a slow reader.
@@ -116,7 +116,11 @@ func mapError(err error) error {
 // logMapWrite logs a request if it writes. It logs neither keys nor values, and so only the code of an error.
 func (h *handler) logMapWrite(request any, err error) {
 	if err != nil {
-		err = errors.New(string(errorOf(err).Code))
+		code := errorOf(err).Code
+		if code == CodeConflict { // an ordinary result, without a write
+			return
+		}
+		err = errors.New(string(code))
 	}
 	switch r := request.(type) {
 	case mapPutRequest:

@@ -711,7 +711,7 @@ paths:
         - {name: key, in: query, description: Only this key. It cannot be combined with prefix., schema: {type: string}}
         - {name: type, in: query, description: Only the message with this full name., schema: {type: string}}
         - {name: replace, in: query, description: Also remove the selected keys that the body lacks., schema: {type: boolean}}
-        - {name: whole, in: query, description: "With replace: the body is complete, although it is not a backup, a kv.db or an array.", schema: {type: boolean}}
+        - {name: whole, in: query, description: "With replace: the body is complete, although it is neither a backup nor an export of Consul.", schema: {type: boolean}}
         - {name: dry_run, in: query, description: Write nothing., schema: {type: boolean}}
         - {name: partial, in: query, description: Accept what is intact of a truncated or damaged body., schema: {type: boolean}}
         - {name: wait, in: query, description: "A number of members, or all. The default is 1 if the node has a file, and otherwise all.", schema: {type: string}}

@@ -52,7 +52,7 @@ func (g *heapGauge) Read(p []byte) (int, error) {
 func (r *rig) dryRunWithin(bytes int, input string) error {
 	r.t.Helper()
 	gauge, before := &heapGauge{Reader: strings.NewReader(input)}, liveHeap()
-	_, err := r.store(0).Import(r.t.Context(), gauge, ImportOptions{DryRun: true, Replace: true})
+	_, err := r.store(0).Import(r.t.Context(), gauge, ImportOptions{DryRun: true, Replace: true, Whole: true})
 	if held := gauge.peak - before; held > bytes {
 		r.t.Errorf("the import of %.30q holds %d bytes, want at most %d", input, held, bytes)
 	}

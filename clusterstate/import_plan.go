@@ -131,9 +131,9 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 		return errors.New("none of the entries in the input is selected: check the prefix and the type")
 	case entries == 0 && !mayBeEmpty:
 		return errors.New("the input has no entries: check the command that has written it")
-	case p.Replace && !reader.ShowsEnd && !p.Whole:
-		return errors.New("the input does not mark its end, so a replacement could remove the keys of lines that are cut off: " +
-			"use an export with -backup, or a JSON array, or add -whole (ImportOptions.Whole) if no line is missing")
+	case p.Replace && !reader.ShowsEnd && !p.Whole && p.Key == "":
+		return errors.New("the input does not mark its end, so a replacement could remove keys that are cut off: " +
+			"use an export with -backup, or add -whole (ImportOptions.Whole) if nothing is missing")
 	}
 	if reader.Flagged > 0 {
 		p.warn("hearsay has no counterpart of Consul's flags, and drops those of %d keys", reader.Flagged)

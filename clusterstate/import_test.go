@@ -127,7 +127,7 @@ func TestImportRoundTripsEveryKindOfEntry(t *testing.T) {
 			if r.untilEqual(time.Minute); round == 2 {
 				input = r.backUp(0)
 			}
-			result := r.mustImport(round%2, input, ImportOptions{Replace: true, Wait: All})
+			result := r.mustImport(round%2, input, ImportOptions{Replace: true, Whole: true, Wait: All})
 			if got := k.String(); got != want {
 				t.Errorf("%s, round %d:\n%.600s\nwant\n%.600s", name, round, got, want)
 			}
@@ -204,7 +204,7 @@ func TestImportOfAFullState(t *testing.T) {
 			t.Error(err)
 		}
 		for i, input := range []string{saved, source.copyOfFile(0)} {
-			result := r.mustImport(i, input, ImportOptions{Replace: true})
+			result := r.mustImport(i, input, ImportOptions{Replace: true, Whole: true})
 			if r.untilEqual(10 * time.Minute); []int{result.Added, result.Unchanged}[i] != keys {
 				t.Errorf("%d keys of %d bytes: %+v", keys, valueBytes, result)
 			}
@@ -267,7 +267,8 @@ func TestReplacementNeedsAnInputThatShowsItsEnd(t *testing.T) {
 	const first, second = `{"key":"a","value":"1"}`, `{"key":"b","value":"2"}`
 	r.mustImport(0, first+"\n"+second+"\n", ImportOptions{})
 	for input, cause := range map[string]string{
-		first + "\n": "-whole",
+		r.copyOfFile(0): "-whole",
+		first + "\n":    "-whole",
 		`[{"key":"b","counter":1},{"key":"a","base64":"","expires_at":"0001-01-01T00:00:00Z"}]`: "never expires",
 	} {
 		if result, err := r.tryImport(0, input, ImportOptions{Replace: true}); err == nil || !strings.Contains(err.Error(), cause) {

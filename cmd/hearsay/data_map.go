@@ -70,8 +70,7 @@ type mapRun struct {
 	maps typedmaps.Client
 	// isBase64 and asJSON are the flags -base64 and -json of some commands.
 	isBase64, asJSON bool
-	// ifVersion is the flag -if-version, or nil.
-	ifVersion *typedmaps.Version
+	ifVersion        typedmaps.Condition
 }
 
 // newMapRun completes a command whose first operand is MAP.
@@ -113,7 +112,7 @@ func (m *mapRun) Post(ctx context.Context, path string, request, response any) e
 // withCondition adds -if-version.
 func (m *mapRun) withCondition() *mapRun {
 	m.command.Flags().Func("if-version", "write only if the key has this `version`, or with 0 if it does not exist", func(text string) error {
-		m.ifVersion = new(typedmaps.Version)
+		m.ifVersion.IsSet = true
 		return m.ifVersion.UnmarshalText([]byte(text))
 	})
 	return m
@@ -169,8 +168,8 @@ func (m *mapRun) list(ctx context.Context, operands []string, request typedmaps.
 		return cli.Usagef("-limit %d: give a positive number, or omit -limit", request.Limit)
 	}
 	request.Target, request.Prefix = m.target, strings.Join(operands[1:], "")
-	if !utf8.ValidString(request.Prefix) || !utf8.ValidString(request.After) {
-		return cli.Usagef("PREFIX %q, -after %q: give UTF-8 strings", request.Prefix, request.After)
+	if !utf8.ValidString(request.Prefix) {
+		return cli.Usagef("PREFIX %q: give a UTF-8 string", request.Prefix)
 	}
 	stdout := m.command.OutOrStdout()
 	if m.asJSON {
@@ -335,7 +334,7 @@ func mapDeleteCommand(h host) *cobra.Command {
 }
 
 func (m *mapRun) delete(ctx context.Context, operands []string) error {
-	if m.ifVersion != nil && len(operands) > 2 {
+	if m.ifVersion.IsSet && len(operands) > 2 {
 		return cli.Usagef("-if-version is for one key: run the command for each")
 	}
 	var requests []typedmaps.DeleteRequest

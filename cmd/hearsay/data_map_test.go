@@ -167,7 +167,7 @@ func TestMapListsRangesInOrder(t *testing.T) {
 			r.want("put words "+key+" v", exitDone)
 		}
 		for line, want := range map[string]string{
-			"": "a b b/1 b/2 b/3 c", "b/": "b/1 b/2 b/3", "-limit 2": "a b", "b/ -after b/1 -limit 1": "b/2", "b -after c": "",
+			"": "a b b/1 b/2 b/3 c", "b/": "b/1 b/2 b/3", "-limit 2": "a b", "b/ -after b/1 -limit 1": "b/2", "b -after c": "", "-after b\xff": "c",
 		} {
 			var keys []string
 			for _, match := range regexp.MustCompile(`"key":"(.*?)"`).FindAllStringSubmatch(r.want("list words -json "+line, exitDone), -1) {
@@ -193,6 +193,12 @@ func TestMapWritesOnACondition(t *testing.T) {
 		r.want("put words k third -if-version "+first, exitDone)
 		r.want("put words k fourth -if-version "+first, exitConflict)
 		r.want("delete words k -if-version "+first, exitConflict)
+		for body, want := range map[string]string{
+			`"if_version":null,"entries":[{"key":"k","value":"x"}]`:                                                 "bad_request",
+			`"if_version":"` + version() + `","entries":[{"key":"k","value":"x","expires":"1990-01-01T00:00:00Z"}]`: `"expired":1`,
+		} {
+			requireAll(r.T, r.request(r.address+"/v1/maps/put", `{"map":"words",`+body+`}`), want)
+		}
 		r.want("get words k", exitDone, "third")
 		r.want("delete words k other -if-version "+first, exitUsage, "one key")
 		r.want("delete words k -if-version=", exitUsage, "no version")

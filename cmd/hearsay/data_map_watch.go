@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -23,11 +24,13 @@ func mapWatchCommand(h host) *cobra.Command {
 		Short: "Stream changes to the keys of a map",
 		Long: `Prints the keys that begin with PREFIX, then a line for each change, removal or expiry until
 interrupted. If a key changes faster than the output is read, intermediate values are skipped.
-The command continues through restarts of other members, and fails if its own node stops.`,
+The command continues through restarts of other members, and fails if its own node stops.
+
+With -json, {"complete":true} follows the initial listing. A line with "failure" says that some
+changes are delayed, until the next such line with "complete".`,
 		Example: "  hearsay map watch links\n  hearsay map watch links team/ -json",
 	}, (*mapRun).watch)
-	m.command.Flags().BoolVar(&m.asJSON, "json", false,
-		`print each change as a JSON object: key, and value, expires and version, or removed; {"complete":true} follows the initial listing`)
+	m.command.Flags().BoolVar(&m.asJSON, "json", false, "print each change as a JSON object: key, and value, expires and version, or removed")
 	return m.command
 }
 
@@ -52,18 +55,21 @@ func (m *mapRun) watch(ctx context.Context, operands []string) error {
 	if ctx.Err() != nil {
 		return nil // interrupted
 	}
+	if !errors.Is(failure, admin.ErrDisconnected) {
+		return failure
+	}
 	return fmt.Errorf("the node has stopped, or the output was not read: start the command again\n%w", failure)
 }
 
 func (m *mapRun) printChange(w io.Writer, change typedmaps.Change) (err error) {
 	text := "removed"
 	switch {
-	case change.Failure != "":
-		m.note("some changes are delayed: %s", change.Failure)
-		return nil
 	case m.asJSON:
 		_, err = terminal.Escaped(w).Write(typedmaps.Line(change))
 		return err
+	case change.Failure != "":
+		m.note("some changes are delayed: %s", change.Failure)
+		return nil
 	case change.Complete:
 		return nil
 	case !change.Removed:

@@ -107,7 +107,7 @@ func (m *Map[T]) describe() (d mapsv1.Description, isRunning bool) {
 	if err := m.s.binding.typeProblem(); err != nil {
 		d.Problem = reasonOf(err)
 	}
-	return d, m.s.ctx.Err() == nil
+	return d, m.s.ctx.Err() == nil && !m.s.polls.haveEnded()
 }
 
 // adminCall is one call of an admin API.
@@ -137,7 +137,7 @@ func (m *Map[T]) serveAdmin(ctx context.Context, method string, request *mapsv1.
 	case mapcalls.Poll:
 		response.Changes, err = leaseholders[T]{m, c.relay}.Poll(ctx, cmp.Or(request.Poll, &mapsv1.Poll{}))
 	case mapcalls.PutIf:
-		response.Version, err = c.putIf(ctx, request)
+		response, err = c.putIf(ctx, request)
 	case mapcalls.DeleteIf:
 		_, err = writeIf(ctx, c.relay, deleteIfMethod, string(request.Key), &shardedv1.MapPut{IfVersion: request.IfVersion})
 	}
@@ -211,17 +211,20 @@ func (c *adminCall[T]) list(ctx context.Context, request *mapsv1.Request) (respo
 	return response, nil
 }
 
-func (c *adminCall[T]) putIf(ctx context.Context, request *mapsv1.Request) (uint64, error) {
+// putIf skips a record that has expired, as put does.
+func (c *adminCall[T]) putIf(ctx context.Context, request *mapsv1.Request) (response mapsv1.Response, _ error) {
 	if len(request.Records) != 1 {
-		return 0, errors.New("a conditional put takes one record")
+		return response, errors.New("a conditional put takes one record")
 	}
 	r := request.Records[0]
-	if err := c.m.codec.check(r.Message); err != nil {
-		return 0, err
+	record := &shardedv1.MapRecord{Key: r.Key, Message: r.Message, Expires: r.Expires}
+	isExpired, err := c.m.isExpired(ctx, record)
+	if err := cmp.Or(err, c.m.checkRecord(record)); err != nil || isExpired {
+		return response, err
 	}
 	put := &shardedv1.MapPut{Message: r.Message, Expires: r.Expires, TTL: r.TTL, IfVersion: request.IfVersion}
 	version, err := writeIf(ctx, c.relay, putIfMethod, string(r.Key), put)
-	return uint64(version), err
+	return mapsv1.Response{Written: 1, Version: uint64(version)}, err
 }
 
 func (c *adminCall[T]) scan(ctx context.Context, shard uint32, from []byte) (response mapsv1.Response, err error) {

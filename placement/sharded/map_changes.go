@@ -71,6 +71,8 @@ func (l leaseholders[T]) Poll(ctx context.Context, poll *mapsv1.Poll) (changes *
 	if len(poll.Positions) == 0 {
 		return nil, errNoPositions
 	}
+	ctx, remove := l.m.s.polls.add(ctx)
+	defer remove()
 	encoded, err := l.send(ctx, changesMethod, strconv.Itoa(int(poll.Positions[0].Shard)), poll.AppendTo(nil))
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,48 @@ func (b *broadcast) wake() {
 	}
 }
 
+// openPolls has the polls that this member makes or serves. A node that leaves waits for its calls, so it ends these first.
+type openPolls struct {
+	mu      sync.Mutex
+	cancels []*context.CancelCauseFunc
+	isOver  bool
+}
+
+var errLeaving = errors.New("the member is leaving")
+
+// add returns the context for a poll, and a function to call after it.
+func (o *openPolls) add(ctx context.Context) (_ context.Context, remove func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.isOver {
+		cancel(errLeaving)
+	}
+	o.cancels = append(o.cancels, &cancel)
+	return ctx, func() {
+		cancel(nil)
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.cancels = slices.DeleteFunc(o.cancels, func(other *context.CancelCauseFunc) bool { return other == &cancel })
+	}
+}
+
+// end ends all present and later polls.
+func (o *openPolls) end() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.isOver = true
+	for _, cancel := range o.cancels {
+		(*cancel)(errLeaving)
+	}
+}
+
+func (o *openPolls) haveEnded() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.isOver
+}
+
 func (h mapHandlers) changes(ctx context.Context, _ string, request []byte) ([]byte, error) {
 	s := h.s
 	var poll mapsv1.Poll
@@ -63,7 +106,9 @@ func (h mapHandlers) changes(ctx context.Context, _ string, request []byte) ([]b
 	} else if int(poll.Shards) != len(s.all) || slices.ContainsFunc(poll.Positions, isForeign) {
 		return nil, s.errOtherShards(poll.Shards)
 	}
-	waiting, cancel := s.node.WithTimeout(ctx, min(maxPollWait, s.timeLeft(ctx)/2))
+	waiting, remove := s.polls.add(ctx)
+	defer remove()
+	waiting, cancel := s.node.WithTimeout(waiting, min(maxPollWait, s.timeLeft(ctx)/2))
 	defer cancel()
 	for wakes := 0; ; wakes++ {
 		confirmed := s.confirmations.next()

@@ -135,6 +135,24 @@ func TestFeedCarriesTheLargestValuesAndManyChanges(t *testing.T) {
 	c.follow("").want(5*time.Second, append(want, "complete")...)
 }
 
+func TestOpenFeedsDelayNoLeave(t *testing.T) {
+	c := deployMap(t, 4, inMemory)
+	n, m := c.hosts[0], c.maps[c.hosts[0].ID()]
+	c.follow("")
+	n.Go(func() {
+		for range m.Changes(c.ctx, "") {
+			continue
+		}
+	})
+	c.in(n, func() { c.check(n.Drain(c.ctx)) })
+	c.run(time.Second)
+	began := c.Now()
+	n.Leave()
+	if c.until(func() bool { return !n.Running() }); c.Now()-began > 2*time.Second {
+		t.Errorf("the leave takes %v", c.Now()-began)
+	}
+}
+
 func TestWaitingFeedsHoldUpNoRequest(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	for range 300 {

@@ -13,6 +13,7 @@ type Keys struct {
 	// Prefix is the text with which each key begins.
 	Prefix string
 	// After, unless it is empty, leaves out the keys up to this one. For the next page, give the last key of the previous one.
+	// So a map with the empty key needs pages of at least two keys.
 	After string
 	// Limit, if it is positive, is the greatest number of keys.
 	Limit int

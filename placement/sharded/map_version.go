@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -18,6 +19,9 @@ import (
 // Version identifies one write of a key of a [Map]. It is the same on all members, and survives failovers and restarts. Versions
 // have no order. The version of a key that does not exist is 0.
 type Version uint64
+
+// String returns the version in hexadecimal, as the command and the admin API have it.
+func (v Version) String() string { return strconv.FormatUint(uint64(v), 16) }
 
 // ErrConflict is the error of [Map.PutIf] and [Map.DeleteIf] if the key has another version. The write has had no effect.
 var ErrConflict = errors.New("sharded: the key has another version")

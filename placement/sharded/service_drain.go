@@ -190,6 +190,7 @@ func (s *Service) countData() (all dataCount) {
 
 // leave is the service's step in hearsay.Node.Leave. It hands over the data if the program has not called Drain.
 func (s *Service) leave(ctx context.Context) error {
+	defer s.polls.end()
 	if s.placement.IsClosed() {
 		return s.lossByClose()
 	}

@@ -46,7 +46,7 @@ type Reader struct {
 	Format Format
 	// Flagged counts the entries from Consul whose field "flags" is not 0. hearsay drops these flags.
 	Flagged int
-	// ShowsEnd is true if a cut at the end of any line would have been noticed.
+	// ShowsEnd is true if a cut at any place would have been noticed.
 	ShowsEnd bool
 	// HasSkipped is true if Selects has rejected an entry.
 	HasSkipped bool
@@ -75,7 +75,7 @@ func (r *Reader) Read(input io.Reader) error {
 func (r *Reader) read(in *bufio.Reader) error {
 	start, _ := in.Peek(len(logfile.ClusterState)) // the input may be shorter
 	if string(start) == string(logfile.ClusterState) {
-		r.Format, r.ShowsEnd = File, true
+		r.Format = File
 		return r.readFile(in)
 	}
 	for _, wrong := range wrongStarts {

@@ -26,7 +26,7 @@ const (
 
 	// Range takes Prefix, the least Key, Limit and Shards, and returns Records in order, and Next.
 	Range = methods.PrivatePrefix + "maps/range"
-	// PutIf takes one record and IfVersion, and returns Version.
+	// PutIf takes one record and IfVersion, and returns Written and Version.
 	PutIf = methods.PrivatePrefix + "maps/put-if"
 	// DeleteIf takes Key and IfVersion.
 	DeleteIf = methods.PrivatePrefix + "maps/delete-if"

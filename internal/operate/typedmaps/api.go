@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
@@ -78,8 +79,7 @@ type KeyRequest struct {
 // DeleteRequest removes one key of a map.
 type DeleteRequest struct {
 	KeyRequest
-	// IfVersion, unless it is nil, is the version that the key must have.
-	IfVersion *Version `json:"if_version,omitempty"`
+	IfVersion Condition `json:"if_version,omitzero"`
 }
 
 // PageRequest asks for the next keys of a map.
@@ -109,8 +109,8 @@ type Page struct {
 type PutRequest struct {
 	Target
 	Entries []Entry `json:"entries"`
-	// IfVersion, unless it is nil, is the version that the key of the only entry must have.
-	IfVersion *Version `json:"if_version,omitempty"`
+	// IfVersion allows only one entry.
+	IfVersion Condition `json:"if_version,omitzero"`
 }
 
 // PutResult counts the entries of a PutRequest.
@@ -183,6 +183,9 @@ func (c Client) Get(ctx context.Context, r KeyRequest) (Entry, error) {
 
 // EachPage calls Service.Page until the last page, the request's limit, or the first error.
 func (c Client) EachPage(ctx context.Context, r PageRequest, use func(Page) error) error {
+	if !utf8.ValidString(r.After) {
+		r.Cursor, r.After = cursorAfter(r.After).text(), ""
+	}
 	for {
 		page, err := post[Page](ctx, c, "entries", r)
 		if err == nil {

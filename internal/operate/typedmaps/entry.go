@@ -65,6 +65,22 @@ func (v *Version) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// Condition is the version that a key must have for a write. The zero value is no condition.
+type Condition struct {
+	Version
+	IsSet bool
+}
+
+// UnmarshalJSON refuses null, which a client would send for the version of a missing key.
+func (c *Condition) UnmarshalJSON(data []byte) error {
+	var text string
+	if err := json.Unmarshal(data, &text); err != nil || text == "" {
+		return fmt.Errorf(`if_version is %.40s: give the version of a read in double quotes, or "0" for a key that must not exist`, data)
+	}
+	c.IsSet = true
+	return c.UnmarshalText([]byte(text))
+}
+
 // Entry is a key with its value, in the admin API and in a file.
 type Entry struct {
 	Key

@@ -31,6 +31,8 @@ type cursor struct {
 
 const allShards = math.MaxUint32
 
+func cursorAfter(key string) cursor { return cursor{allShards, []byte(key + "\x00")} }
+
 func (c cursor) text() string {
 	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint32(nil, c.shard), c.from...))
 }
@@ -38,7 +40,7 @@ func (c cursor) text() string {
 // start returns the position of a request.
 func (r PageRequest) start(shards uint32) (cursor, error) {
 	if r.Cursor == "" && r.After != "" {
-		return cursor{allShards, []byte(r.After + "\x00")}, nil
+		return cursorAfter(r.After), nil
 	} else if r.Cursor == "" {
 		return cursor{shard: allShards}, nil
 	}

@@ -44,7 +44,8 @@ func (s *Service) PutIf(ctx context.Context, t Target, e Entry, version Version)
 		return s.eachRecord(r.codec, slices.Values([]Entry{e}), 0, func(record mapsv1.Record) error {
 			response, err := r.call(ctx, mapcalls.PutIf, mapsv1.Request{Records: []mapsv1.Record{record}, IfVersion: uint64(version)})
 			if err == nil {
-				result = PutResult{Written: 1, Version: Version(response.Version)}
+				written := int(min(response.Written, 1))
+				result = PutResult{Written: written, Expired: 1 - written, Version: Version(response.Version)}
 			}
 			return err
 		})

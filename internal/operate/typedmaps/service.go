@@ -65,8 +65,8 @@ func (s *Service) Delete(ctx context.Context, request DeleteRequest) (struct{}, 
 		return struct{}{}, err
 	}
 	method, call := mapcalls.Delete, mapsv1.Request{Key: request.Bytes()}
-	if request.IfVersion != nil {
-		method, call.IfVersion = mapcalls.DeleteIf, uint64(*request.IfVersion)
+	if request.IfVersion.IsSet {
+		method, call.IfVersion = mapcalls.DeleteIf, uint64(request.IfVersion.Version)
 	}
 	return struct{}{}, s.through(ctx, request.Target, func(r relay) error {
 		_, err := r.call(ctx, method, call)
