@@ -735,7 +735,7 @@ func TestValidateNamesEveryInvalidField(t *testing.T) {
 		bad := good.withDefaults()
 		spoil(&bad)
 		err := bad.Validate()
-		if err == nil || !bytes.Contains([]byte(err.Error()), []byte("Config."+field+":")) {
+		if err == nil || !bytes.Contains([]byte(err.Error()), []byte("membership: "+field+":")) {
 			t.Errorf("%s: %v", field, err)
 		}
 		if _, err := New(bad); err == nil {

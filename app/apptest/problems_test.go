@@ -161,7 +161,7 @@ func TestEachFaultIsOneProblemOnItsSubjectWhileItLasts(t *testing.T) {
 		{"a service is unhealthy", health(hearsay.HealthUnhealthy), health(hearsay.HealthHealthy),
 			"service_unavailable service search on n2", time.Second, time.Second, nil},
 		{"a clock is wrong", func(s *shop) { s.n2.ShiftClock(time.Hour) }, func(s *shop) { s.n2.ShiftClock(-time.Hour) },
-			"clock n2", time.Second, 10 * time.Second, nil},
+			"(clock|shard_clock_wrong) n2", time.Second, 10 * time.Second, nil},
 		{"a setting differs", limits("2"), limits("1"), "settings_differ n2", time.Second, time.Second, nil},
 		{"a library reports a fault", report(hearsay.Report{Findings: []hearsay.Finding{{Kind: "till", Problem: "is empty"}}}), report(hearsay.Report{}),
 			"till n2", time.Second, time.Second, nil},

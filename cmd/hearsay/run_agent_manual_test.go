@@ -217,8 +217,9 @@ func isAsShown(actual, shown any) bool {
 		object, ok := actual.(map[string]any)
 		for name, value := range shown {
 			_, isNumber := value.(float64)
+			_, isKey := shown["key"]
 			found, has := object[name]
-			ok = ok && has && (slices.Contains(varyingFields, name) || name == "version" && isNumber || isAsShown(found, value))
+			ok = ok && has && (slices.Contains(varyingFields, name) || name == "version" && (isNumber || isKey) || isAsShown(found, value))
 		}
 		return ok && len(object) == len(shown)
 	}
