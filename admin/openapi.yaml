@@ -1023,6 +1023,32 @@ paths:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/backup:
+    post:
+      operationId: backUp
+      summary: Save all maps and the cluster state of one instant
+      description: If the backup fails after it has begun, its last line has the field failure, and the connection breaks.
+      x-read-only: false
+      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                map: {description: "Only this map, and no cluster state.", type: string}
+                member: {description: Use only this member and its schema., type: string}
+            example: {map: links}
+      responses:
+        "200":
+          description: A finite stream, which is the file of the backup. The schema describes one line.
+          content:
+            application/x-ndjson:
+              schema: {description: "A header, a key, a line of the cluster state, or the checksum."}
+              example: {map: links, key: docs, encoded: CgUvZG9jcw==}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/maps/changes:
     post:
       operationId: watchMap

@@ -91,6 +91,7 @@ var routes = []route{
 	{http.MethodPost, "/v1/fields/value", changing, postUpTo(MaxKVBodyBytes, "", (*handler).writeField)},
 
 	// Sharded maps. Their reads call other members.
+	{http.MethodPost, "/v1/backup", changing, endpoint{serve: (*handler).serveBackup}},
 	{http.MethodPost, "/v1/maps/changes", changing, endpoint{serve: (*handler).serveMapChanges}},
 	{http.MethodPost, "/v1/maps/delete", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Delete)},
 	{http.MethodPost, "/v1/maps/entries", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Page)},

@@ -26,15 +26,17 @@ settings in the file of -config, and between hosts a key or certificates.
 // configFlag is the only flag that the program may define too, to learn where its own settings are.
 const configFlag = "config"
 
+const restoreFlag = "restore"
+
 const httpHelp = "serve the program's handler at this `port` of the IP address in -listen, or at IP:PORT (default " + member.HTTPPort + ")"
 
 // parse reads a command line. After -help, it has printed the usage, and the error is flag.ErrHelp.
-func (p process) parse(args []string) (*daemon.Options, *daemon.CheckOptions, error) {
+func (p process) parse(args []string, service *servicePart) (*daemon.Options, *daemon.CheckOptions, error) {
 	o := &daemon.Options{Command: p.name, Environ: p.environ, Log: p.stderr, Host: p.host}
 	check := new(daemon.CheckOptions)
 	set := flag.NewFlagSet(p.name, flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	defineFlags(daemon.Flags{FlagSet: set, Options: o}, check)
+	defineFlags(daemon.Flags{FlagSet: set, Options: o}, check, service)
 	file := &singleFile{Value: set.Lookup(configFlag).Value}
 	set.Lookup(configFlag).Value = file
 	if err := p.addOwnFlags(set, file); err != nil {
@@ -53,7 +55,7 @@ func (p process) parse(args []string) (*daemon.Options, *daemon.CheckOptions, er
 	return o, check, check.Validate()
 }
 
-func defineFlags(f daemon.Flags, check *daemon.CheckOptions) {
+func defineFlags(f daemon.Flags, check *daemon.CheckOptions, service *servicePart) {
 	f.DefineCommon()
 	f.DefineCheck(check)
 	f.BoolFunc("kv", "replicate cluster state (default true)", func(value string) error {
@@ -65,6 +67,13 @@ func defineFlags(f daemon.Flags, check *daemon.CheckOptions) {
 	f.Setting("web", "agent.web", "serve the web UI at this loopback `address`, such as 127.0.0.1:9747")
 	f.Setting("log", "agent.log", "log `format`: text or json")
 	f.Setting("leave-timeout", "agent.leave_timeout", fmt.Sprintf("`time` to drain and leave the cluster (default %v)", member.LeaveTimeout))
+	f.Func(restoreFlag, "restore the backup in this `file` before a new cluster opens; give it to all members", func(name string) error {
+		if name == "" { // as from a variable without a value; the member would open without the data
+			return errors.New("the name is empty")
+		}
+		service.backup = name
+		return nil
+	})
 	f.Func("http", httpHelp, func(address string) error {
 		f.Names.Record("services", "-http")
 		f.Settings = append(f.Settings, "services+="+member.HTTPService+"="+config.WithoutLocalhost(address))
@@ -102,7 +111,7 @@ func parseWithSettings(set *flag.FlagSet, args []string) error {
 		if !hasValue {
 			return fmt.Errorf("%q is neither a flag nor SETTING=VALUE", pair)
 		}
-		if slices.Contains([]string{"config", "expect", "http", "id", "join", "key"}, key) {
+		if slices.Contains([]string{"config", "expect", "http", "id", "join", "key", restoreFlag}, key) {
 			return fmt.Errorf("%s is a flag, not a setting: write -%s", key, pair)
 		}
 		args = append([]string{"-set"}, set.Args()...)

@@ -38,7 +38,7 @@ func TestReleasedNames(t *testing.T) {
 
 func addFlags(names compat.Names) {
 	set := flag.NewFlagSet("notes", flag.ContinueOnError)
-	defineFlags(daemon.Flags{FlagSet: set, Options: new(daemon.Options)}, new(daemon.CheckOptions))
+	defineFlags(daemon.Flags{FlagSet: set, Options: new(daemon.Options)}, new(daemon.CheckOptions), new(servicePart))
 	set.VisitAll(func(f *flag.Flag) {
 		names["flag -"+f.Name] = "value"
 		if value, ok := f.Value.(interface{ IsBoolFlag() bool }); ok && value.IsBoolFlag() {

@@ -82,7 +82,8 @@ func thisProcess() process {
 }
 
 func (p process) run(ctx context.Context, options Options, start func(*App) (http.Handler, error)) error {
-	o, check, err := p.parse(options.Args)
+	service := &servicePart{start: start}
+	o, check, err := p.parse(options.Args, service)
 	if errors.Is(err, flag.ErrHelp) {
 		return nil
 	}
@@ -91,7 +92,6 @@ func (p process) run(ctx context.Context, options Options, start func(*App) (htt
 	}
 	o.Logger = options.Logger
 	o.Version, o.Commit = release.Build()
-	service := &servicePart{start: start}
 	d := daemon.New(*o, daemon.Kind{
 		Name:     "member",
 		Parts:    []daemon.Part{&daemon.StorePart{ReadsWithoutFile: true}, new(daemon.QuorumPart), service},

@@ -517,13 +517,13 @@ func TestFlagsOfTheProgramAreParsedAndListed(t *testing.T) {
 	var help strings.Builder
 	p := process{stdout: &help, ownFlags: new(flag.FlagSet)}
 	greeting := p.ownFlags.String("greeting", "hello", "what to say")
-	_, _, err := p.parse([]string{"zone=a", "-greeting", "moin", "-help"})
+	_, _, err := p.parse([]string{"zone=a", "-greeting", "moin", "-help"}, new(servicePart))
 	if *greeting != "moin" || !errors.Is(err, flag.ErrHelp) {
 		t.Errorf("got %q, %v", *greeting, err)
 	}
 	want(t, help.String(), "what to say")
 	p.ownFlags.String("join", "", "")
-	_, _, err = p.parse(nil)
+	_, _, err = p.parse(nil, new(servicePart))
 	want(t, err, "use app.Run")
 }
 
@@ -536,7 +536,7 @@ func TestProgramSharesTheFlagConfig(t *testing.T) {
 	} {
 		p := process{ownFlags: new(flag.FlagSet)}
 		own := p.ownFlags.String("config", c.ownDefault, "")
-		o, _, err := p.parse(strings.Fields(c.args))
+		o, _, err := p.parse(strings.Fields(c.args), new(servicePart))
 		must(t, err)
 		if *own != c.want || o.File != c.want {
 			t.Errorf("%+v: the program reads %q, and the member %q", c, *own, o.File)

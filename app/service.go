@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
+	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -30,6 +33,9 @@ const closeTimeout = 3 * time.Second
 type servicePart struct {
 	start  func(*App) (http.Handler, error)
 	config *daemon.Config
+	// backup is the file of -restore, or empty. refusal is why it cannot be restored.
+	backup  string
+	refusal atomic.Pointer[error]
 	// running and member are nil until Start.
 	running *daemon.Running
 	member  *member.Member
@@ -40,6 +46,9 @@ type servicePart struct {
 // Prepare implements daemon.Part.
 func (p *servicePart) Prepare(c *daemon.Config) error {
 	p.config = c
+	if p.backup != "" && !c.Agent.Quorum.IsOn() {
+		return fmt.Errorf("-restore: %w", errNoQuorum)
+	}
 	return nil
 }
 
@@ -48,6 +57,9 @@ func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 	p.running = r
 	stopping.SetOwnTimeout(r.Node, r.Admin.LeaveTimeout)
 	p.member = member.New(r.Node, r.Admin.ClusterState)
+	if err := p.awaitRestore(); err != nil {
+		return err
+	}
 	handler, err := p.start(&App{AnyNode: r.Node, State: r.Admin.ClusterState, Quorum: r.Quorum})
 	if err == nil && handler != nil {
 		err = p.openServer(ctx, p.member.Routes(handler))
@@ -69,6 +81,17 @@ func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 		_ = stopping.Request(r.Node, r.Admin.LeaveTimeout) // the daemon returns the error
 	})
 	return nil
+}
+
+// awaitRestore applies -restore. A member that cannot restore its backup stops.
+func (p *servicePart) awaitRestore() error {
+	if p.backup == "" {
+		return nil
+	}
+	return p.member.AwaitRestore(func() (io.ReadCloser, error) { return os.Open(p.backup) }, func(err error) {
+		p.refusal.Store(new(daemon.InvalidConfig(fmt.Errorf("-restore %s: %w", p.backup, err))))
+		go func() { _ = stopping.Request(p.running.Node, p.running.Admin.LeaveTimeout) }() // the daemon returns the error
+	})
 }
 
 // openServer opens the port of the HTTP server, and publishes its address.
@@ -132,6 +155,9 @@ func (p *servicePart) end() (err error) {
 	}
 	if p.server != nil {
 		err = p.server.close()
+	}
+	if refusal := p.refusal.Load(); refusal != nil {
+		err = errors.Join(*refusal, err)
 	}
 	return errors.Join(err, p.member.StopFailure(), p.closeStores())
 }

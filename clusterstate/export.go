@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/backup"
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 )
 
 // This file writes out the stored entries without interpreting them, for backups and "hearsay kv export". It reads one
@@ -61,11 +62,15 @@ func (s *Store) WriteBackup(w io.Writer) error {
 	if !s.IsLoaded() {
 		return fmt.Errorf("clusterstate: %w: wait with Store.WaitLoaded", ErrNotLoaded)
 	}
+	return writeBackup(w, s.snapshot())
+}
+
+func writeBackup(w io.Writer, snapshot *ledger.Snapshot) error {
 	out := bufio.NewWriter(w) // it keeps its first error
 	lines := json.NewEncoder(out)
 	entries := 0
 	fmt.Fprintf(out, backup.Header, backup.Version)
-	for e := range backup.All(s.snapshot()) {
+	for e := range backup.All(snapshot) {
 		if err := lines.Encode(rawEntryOf(e)); err != nil {
 			return wrap(err)
 		}

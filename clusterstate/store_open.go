@@ -227,6 +227,7 @@ var (
 	syncMethod    = hearsay.NewMethod[clusterstatev1.Request, clusterstatev1.Reply](methodPrefix + "Sync")
 	confirmMethod = hearsay.NewMethod[clusterstatev1.Write, wire.Empty](methodPrefix + "Confirm")
 	inheritMethod = hearsay.NewMethod[clusterstatev1.Write, wire.Empty](methodPrefix + "Inherit")
+	markMethod    = hearsay.NewMethod[wire.UInt64Value, clusterstatev1.Write](methodPrefix + "Mark")
 	clockMethod   = hearsay.NewMethod[wire.Empty, wire.Int64Value](methodPrefix + "Clock")
 )
 
@@ -264,6 +265,7 @@ func (t *attachment) addHandlers(node hearsay.AnyNode) error {
 		handle(t, node, syncMethod, (*Store).handleSync),
 		handle(t, node, confirmMethod.Cancelable(), (*Store).handleConfirm),
 		handle(t, node, inheritMethod, (*Store).handleInherit),
+		handle(t, node, markMethod, (*Store).handleMark),
 		handle(t, node, clockMethod, (*Store).handleClock),
 		handle(t, node, typesMethod, (*Store).handleTypes),
 		handle(t, node, schemaMethod, (*Store).handleSchema),

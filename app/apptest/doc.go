@@ -8,4 +8,5 @@
 // [Cluster.Stream] reads server-sent events, and [Cluster.Rollout] rehearses a deployment.
 //
 // The service must follow the rules of [hearsay.AnyNode]: it takes time and goroutines from its [app.App], and holds no mutex while it waits.
+// [Run] is for a service that does not.
 package apptest

@@ -97,16 +97,24 @@ func withDefaults(config func(int) hearsay.Config) func(int) hearsay.Config {
 	}
 }
 
+// newApp starts the parts that app.Run starts before the start function.
+func newApp(node hearsay.AnyNode, expect int) (a *app.App, err error) {
+	a = &app.App{AnyNode: node}
+	if node.Observer() {
+		return a, nil
+	}
+	if a.State, err = clusterstate.Open(node, clusterstate.Config{}); err != nil {
+		return nil, err
+	}
+	a.Quorum, err = quorum.Start(node, quorum.Config{Expect: expect})
+	return a, err
+}
+
 // startMember starts the parts of one process, in the order of app.Run.
 func (c *Cluster) startMember(n *sim.Node, expect int, start startFunc) (err error) {
-	a := &app.App{AnyNode: n}
-	if !n.Observer() {
-		if a.State, err = clusterstate.Open(n, clusterstate.Config{}); err != nil {
-			return err
-		}
-		if a.Quorum, err = quorum.Start(n, quorum.Config{Expect: expect}); err != nil {
-			return err
-		}
+	a, err := newApp(n, expect)
+	if err != nil {
+		return err
 	}
 	own := member.New(n, a.State)
 	handler, err := start(a)

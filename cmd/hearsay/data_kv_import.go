@@ -36,9 +36,9 @@ func kvImportCommand(h host) *cobra.Command {
 		Use:   "import FILE",
 		Short: "Restore cluster state from an export, a kv.db or Consul",
 		Long: `Writes the keys in FILE to the running cluster. They are new writes, so a member that is down
-does not undo them. FILE is the output of "hearsay kv export" or "consul kv export", or a copy of
-any cluster's kv.db. If it is "-", standard input is read. Counters are set to their totals in
-FILE, and expired values are skipped.
+does not undo them. FILE is the output of "hearsay kv export", "hearsay backup" or
+"consul kv export", or a copy of any cluster's kv.db. If it is "-", standard input is read.
+Counters are set to their totals in FILE, and expired values are skipped.
 
 The whole file is checked before the first write. The command returns once the keys are on the
 agent's disk, or on all members if the agent has no file. It is safe to repeat.

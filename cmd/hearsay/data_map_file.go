@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"time"
 
@@ -14,7 +15,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+	"github.com/hearsay-gossip/hearsay/internal/data/backupfile"
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // This file exports and imports a map. An import reads its file twice, to check all of it first without keeping it in memory.
@@ -44,36 +47,66 @@ func mapExportCommand(h host) *cobra.Command {
 keys. A value with fields that the schema lacks also appears encoded, so nothing is lost. A long
 export shows its progress on standard error.
 
-The map keeps serving, so the export is not a snapshot. A key that exists throughout appears
-exactly once. If the command fails, "hearsay map import" refuses the output as truncated.`,
+The export has the map as it was at one instant, as "hearsay backup" would. It passes through a
+temporary file, and nothing is printed if it fails.`,
 		Example: "  hearsay map export links > links.ndjson",
 	}, (*mapRun).export).command
 }
 
 func (m *mapRun) export(ctx context.Context, _ []string) error {
-	codec, err := m.maps.Codec(ctx, m.target)
+	stream, err := openBackup(ctx, m.node, typedmaps.BackupRequest{Map: &m.target.Map, Member: m.target.Member}, m.timeout)
 	if err != nil {
 		return err
 	}
-	out, progress := bufio.NewWriter(m.command.OutOrStdout()), progressLines(m.command.ErrOrStderr())
+	defer stream.Close()
+	kept, remove, err := createScratch()
+	if err != nil {
+		return err
+	}
+	defer remove()
+	size := &exportCounter{progress: progressLines(m.command.ErrOrStderr())}
+	saved, err := typedmaps.CheckBackedUpMap(io.TeeReader(stream, io.MultiWriter(kept, size)), m.target.Map, nil)
+	if err != nil {
+		return err
+	}
+	codec, err := saved.Codec()
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriter(m.command.OutOrStdout())
 	file, err := typedmaps.BeginFile(terminal.Escaped(out), m.target.Map, codec)
-	if err != nil {
-		return err
+	if err == nil {
+		err = saved.Each(io.NewSectionReader(kept, 0, size.bytes), file.Add)
 	}
-	err = m.maps.EachPage(ctx, typedmaps.PageRequest{Target: m.target, Encoded: true}, func(page typedmaps.Page) error {
-		for _, e := range page.Entries {
-			if err := file.Add(e); err != nil {
-				return err
-			}
-		}
-		err := out.Flush()
-		progress("exported %d keys so far", file.Keys)
-		return err
-	})
 	if err == nil {
 		err = file.End()
 	}
 	return cmp.Or(err, out.Flush())
+}
+
+// exportCounter counts the bytes of an export.
+type exportCounter struct {
+	bytes    int64
+	progress func(format string, args ...any)
+}
+
+// Write implements io.Writer.
+func (w *exportCounter) Write(p []byte) (int, error) {
+	w.bytes += int64(len(p))
+	w.progress("exported %d KiB so far", w.bytes>>10)
+	return len(p), nil
+}
+
+// createScratch returns a temporary file, which leaves no data behind if the command is killed.
+func createScratch() (_ *os.File, remove func(), _ error) {
+	file, err := safefile.CreateScratch("", "hearsay-map-")
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: set TMPDIR to a directory with room for the map", err)
+	}
+	return file, func() {
+		_ = file.Close()
+		_ = os.Remove(file.Name()) // Windows could not remove it while it was open
+	}, nil
 }
 
 // mapImport is a run of "hearsay map import".
@@ -85,7 +118,9 @@ type mapImport struct {
 	// only is the key that it selects, or nil for all.
 	only *typedmaps.Key
 	// codec has the map's schema at the start.
-	codec    *typedmaps.Codec
+	codec *typedmaps.Codec
+	// backup is nil unless the file is a backup.
+	backup   *typedmaps.BackedUpMap
 	progress func(format string, args ...any)
 	// totals is the output of -json.
 	totals struct {
@@ -104,8 +139,8 @@ func mapImportCommand(h host) *cobra.Command {
 expiry, and is skipped if that has passed. If FILE is "-", standard input is read, through a
 temporary file.
 
-FILE is the output of "hearsay map export", or has objects like the following, one after another
-or in an array. Of two with the same key, the later wins.
+FILE is the output of "hearsay map export" or "hearsay backup", or has objects like the following,
+one after another or in an array. Of two with the same key, the later wins.
 
   {"key": "sale", "value": {"url": "https://example.com/sale"}, "ttl": "24h"}
 
@@ -135,11 +170,33 @@ func (i *mapImport) selectKey() error {
 
 // read checks all entries of a file, and passes on the selected ones.
 func (i *mapImport) read(ctx context.Context, file io.Reader, use func(typedmaps.Entry) error) error {
-	return typedmaps.ReadFile(file, i.codec, func(e typedmaps.Entry) error {
+	selected := func(e typedmaps.Entry) error {
 		if i.only != nil && !bytes.Equal(e.Bytes(), i.only.Bytes()) {
 			return context.Cause(ctx)
 		}
 		return use(e)
+	}
+	if i.backup != nil {
+		return i.backup.Each(file, selected)
+	}
+	return typedmaps.ReadFile(file, i.target.Map, i.codec, selected)
+}
+
+// check reads the input to its end, and counts the selected keys.
+func (i *mapImport) check(ctx context.Context, input io.Reader, again *os.File) error {
+	in := bufio.NewReader(input)
+	if backupfile.Is(in) { // only its end tells which lines count
+		backup, err := typedmaps.CheckBackedUpMap(in, i.target.Map, i.codec)
+		if err != nil {
+			return err
+		}
+		i.backup = &backup
+		in.Reset(io.NewSectionReader(again, 0, math.MaxInt64))
+	}
+	return i.read(ctx, in, func(typedmaps.Entry) error {
+		i.totals.Keys++
+		i.progress("checked %d keys", i.totals.Keys)
+		return context.Cause(ctx)
 	})
 }
 
@@ -175,26 +232,17 @@ func (i *mapImport) run(ctx context.Context, name string) (err error) {
 
 // fromStream imports input that can be read only once.
 func (i *mapImport) fromStream(ctx context.Context, name string, input io.Reader) error {
-	kept, err := os.CreateTemp("", "hearsay-import-")
+	kept, remove, err := createScratch()
 	if err != nil {
-		return fmt.Errorf("%w: give a regular file, or set TMPDIR to a directory with room for the input", err)
+		return err
 	}
-	// Removing the open file leaves no data behind if the command is killed. Windows refuses that.
-	if err := os.Remove(kept.Name()); err != nil {
-		defer os.Remove(kept.Name())
-	}
-	defer kept.Close()
+	defer remove()
 	return i.checkAndWrite(ctx, name, io.TeeReader(interruptible(ctx, input), kept), kept)
 }
 
 // checkAndWrite checks the input, and then writes the entries of a file that has the same content by then.
 func (i *mapImport) checkAndWrite(ctx context.Context, name string, input io.Reader, again *os.File) error {
-	err := i.read(ctx, input, func(typedmaps.Entry) error {
-		i.totals.Keys++
-		i.progress("checked %d keys", i.totals.Keys)
-		return context.Cause(ctx)
-	})
-	if err != nil {
+	if err := i.check(ctx, input, again); err != nil {
 		return fmt.Errorf("%s: %w\nnothing was written", name, err)
 	}
 	if i.only != nil && i.totals.Keys == 0 {

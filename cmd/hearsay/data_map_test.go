@@ -228,6 +228,39 @@ func TestMapWatchOutlivesTheMemberThatItReadsThrough(t *testing.T) {
 	})
 }
 
+func TestBackupHasAllMapsAndTheClusterState(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withMapRig(t, func(r mapRig) {
+		store := r.h.startKV(r.T, "store", "-join", r.agent.bound, "-set", "probe_interval=1s", "-set", "cluster=test")
+		r.h.kv(r.T, store, "set", "flag", "on", "-wait", "1")
+		r.want(`put links a {"url":"x"} -for 1h`, exitDone)
+		r.want("put words \xff word", exitDone)
+		time.Sleep(time.Second)
+		r.h.requireFailure(r.T, exitFailure, `"store" may have`, "backup", "all.backup", "-admin", r.address)
+		requireAll(r.T, r.h.mustRun(r.T, "backup", "all.backup", "-admin", store.address),
+			"saved: links with 1 keys, words with 1 keys, the cluster state", "left out: locks")
+
+		r.want("delete links a", exitDone)
+		r.h.kv(r.T, store, "set", "later", "x", "-wait", "1")
+		r.want("import links all.backup", exitDone, "1 written")
+		r.want("get links a -json", exitDone, `"url":"x"`, `"expires"`)
+		requireAll(r.T, r.h.kv(r.T, store, "import", "all.backup", "-replace", "-wait", "1"), "1 unchanged, 1 removed")
+		whole, _ := os.ReadFile("all.backup")
+		r.given(string(whole)).want("import words - -dry-run", exitDone, "1 valid")
+		r.given(string(whole[:len(whole)-20])).want("import words -", exitFailure, "truncated", "nothing was written")
+
+		gossip.Intercept(r.node, func(context.Context, gossip.CallInfo, func(context.Context) error) error {
+			return errors.New("forbidden")
+		})
+		r.h.requireFailure(r.T, exitFailure, "forbidden", "backup", "all.backup", "-admin", store.address)
+		if files, _ := filepath.Glob("*"); !slices.Equal(files, []string{"all.backup"}) {
+			r.Errorf("a failed backup leaves %q", files)
+		} else if now, _ := os.ReadFile("all.backup"); !bytes.Equal(now, whole) {
+			r.Error("a failed backup has changed the file")
+		}
+	})
+}
+
 func TestMapExportDuringARolloutLosesNothing(t *testing.T) {
 	withMapRig(t, func(r mapRig) {
 		next, _ := startLinks[newLink](r.T, r.h, r.config("upgraded"), 0)
@@ -326,7 +359,7 @@ func TestMapImportAndExportOfManyPages(t *testing.T) {
 		})
 		r.given(`{"key":"0000","value":"replaced"}`+strings.Join(lines, "")).want("import words -", exitDone, "written 512 of 1407", "1407 written")
 		got := slices.Collect(strings.Lines(r.want("export words", exitDone, "exported ", `{"keys":1406}`)))
-		if len(got) < 2 || !slices.Equal(got[1:len(got)-1], lines) {
+		if len(got) < 2 || !slices.Equal(slices.Sorted(slices.Values(got[1:len(got)-1])), lines) {
 			r.Errorf("the %d lines of the export differ from the import", len(got))
 		}
 	})

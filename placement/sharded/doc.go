@@ -87,5 +87,5 @@ package sharded
 //	semaphore           the semaphore behind all budgets, and behind the access to a shard
 //	lane                small messages that share a call
 //	transfer            messages that exceed the size of a call
-//	mapfile             the format of an export
+//	mapfile             the binary exports of releases up to 0.6
 //	keyhttp             HTTP requests as keyed calls

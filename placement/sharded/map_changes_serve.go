@@ -106,6 +106,13 @@ func (h mapHandlers) changes(ctx context.Context, _ string, request []byte) ([]b
 	} else if int(poll.Shards) != len(s.all) || slices.ContainsFunc(poll.Positions, isForeign) {
 		return nil, s.errOtherShards(poll.Shards)
 	}
+	switch poll.Hold {
+	case mapsv1.HoldBegin:
+		s.beginHold()
+	case mapsv1.HoldEnd:
+		s.endHold()
+		return nil, nil
+	}
 	waiting, remove := s.polls.add(ctx)
 	defer remove()
 	waiting, cancel := s.node.WithTimeout(waiting, min(maxPollWait, s.timeLeft(ctx)/2))

@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/node/httproutes"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
 
@@ -32,6 +33,8 @@ type Member struct {
 	state *clusterstate.Store
 	// started is closed when the start function has succeeded.
 	started chan struct{}
+	// restored is closed when the cluster has restored its backup. It is nil without AwaitRestore.
+	restored chan struct{}
 
 	mu sync.Mutex
 	// names has the maps and jobs that have been started.
@@ -93,8 +96,16 @@ func (m *Member) NoteStarted(server stopping.Server) {
 }
 
 // WaitUsable waits until the service's code may run. Before, it would meet fields that the start function has yet to set, or take
-// the empty cluster state for the real one.
+// the empty cluster state, or a part of a backup, for the real data.
 func (m *Member) WaitUsable(ctx context.Context) error {
+	err := m.waitStarted(ctx)
+	if err != nil || m.restored == nil {
+		return err
+	}
+	return m.node.WaitSignal(ctx, m.restored)
+}
+
+func (m *Member) waitStarted(ctx context.Context) error {
 	err := m.node.WaitSignal(ctx, m.started)
 	if err != nil || m.state == nil {
 		return err
@@ -102,15 +113,20 @@ func (m *Member) WaitUsable(ctx context.Context) error {
 	return m.state.WaitLoaded(ctx)
 }
 
+// hasData reports whether the cluster state is loaded, and a restore is over.
+func (m *Member) hasData() bool {
+	return (m.state == nil || m.state.IsLoaded()) && (m.restored == nil || nodecore.Receives(m.restored))
+}
+
 // Routes hands the program's handler to its sharded services, for the requests of other members, and returns the one for the server.
 func (m *Member) Routes(handler http.Handler) http.Handler {
 	return httproutes.Of(nodeapi.Of(m.node).Host).SetWrapped(handler, m.holdRequests(handler))
 }
 
-// holdRequests returns a handler whose requests wait until the cluster state is loaded.
+// holdRequests returns a handler whose requests wait until the member has its data.
 func (m *Member) holdRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if m.state != nil && !m.state.IsLoaded() {
+		if !m.hasData() {
 			ctx, cancel := m.node.WithTimeout(r.Context(), loadTimeout)
 			err := m.WaitUsable(ctx)
 			cancel()

@@ -3,11 +3,13 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/data/backupfile"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
@@ -78,12 +80,28 @@ func (r *Reader) read(in *bufio.Reader) error {
 		r.Format = File
 		return r.readFile(in)
 	}
+	if backupfile.Is(in) {
+		return r.readClusterBackup(in)
+	}
 	for _, wrong := range wrongStarts {
 		if bytes.HasPrefix(start, []byte(wrong.start)) {
 			return errors.New("the input " + wrong.problem)
 		}
 	}
 	return r.readText(in)
+}
+
+// readClusterBackup reads the cluster state in a backup of maps and state.
+func (r *Reader) readClusterBackup(in io.Reader) error {
+	file, err := backupfile.Open(in)
+	if err != nil {
+		return err
+	} else if !file.HasState {
+		return errors.New("the backup has only maps: import each into its map")
+	}
+	state := &source{reader: file.State()}
+	err = r.readText(state)
+	return cmp.Or(state.err, err)
 }
 
 // source keeps the failure of a reader, so that no parser takes a broken connection for the end of a file.

@@ -16,6 +16,7 @@ import (
 // admin API.
 type Store interface {
 	fieldstore.Store
+	fieldstore.Gatherer
 	// Fingerprint returns a hash that is equal for stores that have seen the same writes. isOpen is false once the store
 	// has shut down.
 	Fingerprint() (fingerprint uint64, isOpen bool)

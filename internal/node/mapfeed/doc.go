@@ -1,4 +1,4 @@
-// Package mapfeed is the reading side of a sharded map's change feed. A member that runs the map uses it, and so does the admin API
+// Package mapfeed reads the changes of sharded maps, for a change feed and for a backup. A member that runs the map uses it, and so does the admin API
 // of any other node.
 //
 // A leaseholder keeps nothing for a reader. The reader has a position in the changes of each shard, and polls each leaseholder with

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"unicode/utf8"
 
@@ -147,6 +148,8 @@ type Poster interface {
 // Node is the admin API of a node.
 type Node interface {
 	Poster
+	// Backup returns the stream of Service.Backup.
+	Backup(ctx context.Context, request BackupRequest) (io.ReadCloser, error)
 	// MapChanges yields the lines of a change feed until its stream ends. An error ends the loop.
 	MapChanges(ctx context.Context, request ChangesRequest) iter.Seq2[Change, error]
 }

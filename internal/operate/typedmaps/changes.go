@@ -14,14 +14,7 @@ import (
 
 // Changes returns the lines of a map's change feed, which have the guarantees of sharded.Map.Changes. They end with ctx or the node.
 func (s *Service) Changes(ctx context.Context, request ChangesRequest) (iter.Seq[Change], error) {
-	m := &relayedMap{s: s, target: request.Target}
-	err := m.through(ctx, func(r relay) error {
-		m.shards = r.info.Shards
-		return nil
-	})
-	if err == nil && (m.shards == 0 || m.shards > mapcalls.MaxShards) {
-		err = errors.New("the map has an impossible number of shards: report this as a bug")
-	}
+	m, err := s.relayed(ctx, request.Target)
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +46,18 @@ type relayedMap struct {
 	codec atomic.Pointer[Codec]
 }
 
+func (s *Service) relayed(ctx context.Context, t Target) (*relayedMap, error) {
+	m := &relayedMap{s: s, target: t}
+	err := m.through(ctx, func(r relay) error {
+		m.shards = r.info.Shards
+		return nil
+	})
+	if err == nil && (m.shards == 0 || m.shards > mapcalls.MaxShards) {
+		err = errors.New("the map has an impossible number of shards: report this as a bug")
+	}
+	return m, err
+}
+
 func (m *relayedMap) through(ctx context.Context, operate func(relay) error) error {
 	return m.s.through(ctx, m.target, func(r relay) error {
 		m.codec.Store(r.codec)
@@ -73,7 +78,7 @@ func (m *relayedMap) Poll(ctx context.Context, poll *mapsv1.Poll) (*mapsv1.Chang
 		response, err = r.call(ctx, mapcalls.Poll, mapsv1.Request{Poll: poll})
 		return err
 	})
-	if err == nil && response.Changes == nil {
+	if err == nil && response.Changes == nil && poll.Hold != mapsv1.HoldEnd {
 		err = errors.New("a member has not answered a poll: report this as a bug")
 	}
 	return response.Changes, err

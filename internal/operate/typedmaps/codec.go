@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/data/layout"
 	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
@@ -32,6 +33,8 @@ func newCodec(s Schema) (*Codec, error) {
 }
 
 func (c *Codec) typeName() string { return c.value.Type.Name }
+
+func (c *Codec) types() *layout.Message { return layout.Parse(c.schema.Set, c.typeName()) }
 
 // description undoes newCodec.
 func (c *Codec) description() Schema { return Schema{c.typeName(), []byte(c.schema.Set)} }

@@ -8,6 +8,8 @@
 //	service.go   reading and deleting one key
 //	page.go      listing keys
 //	changes.go   the change feed
+//	backup.go    writing a backup
+//	restore.go   reading one
 //	put.go       writing keys
 //	survey.go    which members run a map, and which of them gets a request
 //	entry.go     a key with its value in JSON

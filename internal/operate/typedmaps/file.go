@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/jsonobjects"
-	"github.com/hearsay-gossip/hearsay/internal/data/layout"
+	"github.com/hearsay-gossip/hearsay/internal/data/backupfile"
 )
 
 // An export has one JSON object in each line: a header, an Entry for each key, and a trailer that counts them. The header has
@@ -32,7 +32,7 @@ const (
 type header struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
-	// Map is only for people: an export can be imported into another map.
+	// Map lets an import accept a renamed type.
 	Map string `json:"map"`
 	Schema
 }
@@ -75,23 +75,25 @@ type fileReader struct {
 	own *Codec
 	// exported has the schema of the header. It is nil without a header.
 	exported *Codec
-	// ownTypes and exportedTypes have the field types of those two schemas, if there is a header.
-	ownTypes, exportedTypes *layout.Message
+	// name is that of the map.
+	name string
+	// checkType compares the field types of a value in those two schemas, if there is a header.
+	checkType func(encoded []byte) error
 	// keys counts the entries so far.
 	keys int
 	// hasEnded is true after the trailer.
 	hasEnded bool
 }
 
-// ReadFile checks each entry of a file for the map with a codec, and passes it on with Encoded in place of Value. It keeps one
+// ReadFile checks each entry of a file for the map with a name and a codec, and passes it on with Encoded in place of Value. It keeps one
 // entry in memory. A fault of the file is reported with its line, and an error of use as it is.
-func ReadFile(r io.Reader, codec *Codec, use func(Entry) error) error {
+func ReadFile(r io.Reader, name string, codec *Codec, use func(Entry) error) error {
 	in := bufio.NewReader(r)
 	if err := refuseOtherFormats(in); err != nil {
 		return err
 	}
 	objects := jsonobjects.NewReader(in, maxObjectBytes)
-	file := fileReader{own: codec}
+	file := fileReader{own: codec, name: name}
 	for {
 		object, err := objects.Next()
 		if err == io.EOF {
@@ -127,7 +129,7 @@ func refuseOtherFormats(in *bufio.Reader) error {
 	case err != nil && err != io.EOF:
 		return err
 	case string(head) == binaryExport:
-		return errors.New("this is a binary file of Map.Export: pass it to Map.Import in the service, or export the map with this command line tool")
+		return errors.New("this is a binary file of Map.Export of release 0.6 or before: pass it to Map.Import in the service")
 	case bytes.HasPrefix(head, []byte(gzip)):
 		return errors.New("the file is compressed: unpack it with gunzip")
 	}
@@ -181,17 +183,16 @@ func (f *fileReader) begin(text []byte) error {
 		return errors.New("the first line of the export is damaged: use another copy, or export again")
 	case f.keys > 0 || f.exported != nil:
 		return errors.New("an export begins in the middle of the file: import it as a file of its own")
-	case h.Type != f.own.typeName():
-		return fmt.Errorf("the export has values of type %.200q, and the map of type %q: import it into a map of its type, "+
-			"or remove its first and last line to import the fields by their names", h.Type, f.own.typeName())
+	}
+	checkType, err := backupfile.Map{Name: h.Map, Type: h.Type, Schema: h.Set}.Fits(f.name, f.own.typeName(), f.own.types())
+	if err != nil {
+		return fmt.Errorf("%w, or remove its first and last line to import the fields by their names", err)
 	}
 	codec, err := newCodec(h.Schema)
 	if err != nil {
 		return fmt.Errorf("%w: use another copy, or export again", err)
 	}
-	f.exported = codec
-	f.exportedTypes = layout.Parse(codec.schema.Set, h.Type)
-	f.ownTypes = layout.Parse(f.own.schema.Set, h.Type)
+	f.exported, f.checkType = codec, checkType
 	return nil
 }
 
@@ -223,9 +224,8 @@ func (f *fileReader) encode(e *Entry) error {
 	case err != nil:
 		return err
 	case f.exported != nil:
-		if conflict, ok := f.ownTypes.CheckValue(f.exportedTypes, encoded); !ok {
-			return fmt.Errorf("the export has another type than the map, with field %v: "+
-				"remove its first and last line to import the fields by their names", conflict)
+		if err := f.checkType(encoded); err != nil {
+			return fmt.Errorf("%w: remove its first and last line to import the fields by their names", err)
 		}
 	}
 	*e = Entry{Key: e.Key, Encoded: encoded, Expires: e.Expires, TTL: e.TTL}

@@ -35,7 +35,7 @@ func exportOf(codec *Codec, records ...mapsv1.Record) string {
 }
 
 func recordsIn(text string, codec *Codec) (records []mapsv1.Record, err error) {
-	err = ReadFile(strings.NewReader(text), codec, func(e Entry) error {
+	err = ReadFile(strings.NewReader(text), "links", codec, func(e Entry) error {
 		r, err := codec.record(e)
 		records = append(records, r)
 		return err

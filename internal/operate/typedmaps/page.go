@@ -119,9 +119,9 @@ func (p *pageWriter) readRange(ctx context.Context, at cursor) error {
 }
 
 func (p *pageWriter) readShards(ctx context.Context, at cursor) error {
-	for began := time.Now(); at.shard < p.info.Shards; {
+	for began := p.node.Now(); at.shard < p.info.Shards; {
 		p.page.Percent = int(100 * uint64(at.shard) / uint64(p.info.Shards))
-		if len(p.page.Entries) >= pageEntries || time.Since(began) > pageTime {
+		if len(p.page.Entries) >= pageEntries || p.node.Now().Sub(began).Abs() > pageTime {
 			p.page.Cursor = at.text()
 			return nil
 		}

@@ -42,14 +42,14 @@ type survey struct {
 
 // Catalog asks all members for their maps.
 func (s *Service) Catalog(ctx context.Context, _ struct{}) (Catalog, error) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+	asking, cancel := s.node.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answers, err := s.node.CallAll(asking, mapcalls.List, nil)
 	if len(answers) == 0 || ctx.Err() != nil {
 		return Catalog{}, cmp.Or(ctx.Err(), err)
 	}
 	catalog := catalogOf(answers)
-	s.last.Store(&survey{catalog, time.Now()})
+	s.last.Store(&survey{catalog, s.node.Now()})
 	return catalog, nil
 }
 
@@ -103,7 +103,7 @@ type relay struct {
 func (s *Service) through(ctx context.Context, t Target, operate func(relay) error) (err error) {
 	for attempt := range maxAttempts {
 		last := s.last.Load()
-		isReused := attempt == 0 && last != nil && time.Since(last.ended) < surveyAge
+		isReused := attempt == 0 && last != nil && s.node.Now().Sub(last.ended).Abs() < surveyAge
 		var catalog Catalog
 		if isReused {
 			catalog = last.Catalog

@@ -31,7 +31,7 @@ func testServiceUpgrade(c *cluster, released, today version) {
 			s.checkDiscard(today, id)
 			s.start(id, step.own, address)
 			s.checkParts()
-			s.checkCommands(step.other)
+			s.checkCommands(step.other, released)
 		}
 		s.eachKey(s.verify)
 	}
@@ -191,15 +191,15 @@ func (s *serviceCluster) checkParts() {
 	}
 }
 
-// checkCommands lets the command of a version export a key through the newest member, and delete it. The command of that member's
-// version then imports the export through the oldest member.
-func (s *serviceCluster) checkCommands(other version) {
+// checkCommands lets the command of a version write a key through the newest member, and delete it. The command of that member's
+// version then imports an export through the oldest member. Only the released command can export beside its members.
+func (s *serviceCluster) checkCommands(other, released version) {
 	oldest, newest := s.ready[0], s.ready[len(s.ready)-1]
 	value, err := json.Marshal(map[string]string{"text": newest.name})
 	must(s.t, err)
 	s.operate(other, newest, "map", "put", "spare", "key", string(value), "-for", "24h")
 	export := filepath.Join(s.folder, "export.ndjson")
-	must(s.t, os.WriteFile(export, s.operate(other, newest, "map", "export", "spare"), 0o600))
+	must(s.t, os.WriteFile(export, s.operate(released, newest, "map", "export", "spare"), 0o600))
 	s.operate(other, newest, "map", "delete", "spare", "key")
 	s.operate(newest.version, oldest, "map", "import", "spare", export)
 	if got := strings.TrimSpace(string(s.operate(other, oldest, "map", "get", "spare", "key"))); got != string(value) {

@@ -82,7 +82,7 @@ const longestStall = 100 * time.Second
 func (c *crowd) checkFeeds(m *crowdMember) {
 	want, isListed := map[string]string{}, false
 	m.Go(func() {
-		for item, err := range m.texts.All(context.Background()) {
+		for item, err := range m.texts.Range(context.Background(), sharded.Keys{Prefix: "k"}) {
 			if want[item.Key] = item.Value.GetValue(); err != nil {
 				c.t.Error(err)
 			}

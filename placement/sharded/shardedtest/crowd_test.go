@@ -46,6 +46,7 @@ func checkCrowds(t *testing.T, first, count uint64) {
 //
 //   - Each key is linearizable, also under conditional writes, and as ranges show it.
 //   - A change feed never goes back, and has the content of the map once the requests have ended (crowd_readers_test.go).
+//   - An export is of one instant (crowd_export_test.go).
 //   - No request with a patient caller fails during a planned restart.
 //   - Soon after a fault, each key is served.
 type crowd struct {
@@ -58,6 +59,8 @@ type crowd struct {
 	members map[*sim.Node]*crowdMember
 	// isBusy is true while the members make requests, and isPlanned while those must succeed.
 	isBusy, isPlanned bool
+	// lastRound is the latest that the whole chain of the exports is known to have.
+	lastRound int64
 }
 
 type crowdMember struct {
@@ -124,7 +127,7 @@ func (c *crowd) start(n *sim.Node) (err error) {
 	if err := errors.Join(err, quorumErr, hearsay.Intercept(n, m.delaySome)); err != nil {
 		return err
 	}
-	m.texts, err = sharded.StartMap[wire.StringValue](n, sharded.Config{Placement: placement.Config{Shards: 8}}, store, appendToText)
+	m.texts, err = sharded.StartMap[wire.StringValue](n, sharded.Config{Placement: placement.Config{Shards: 8}}, store, appendToText, raiseText)
 	if err != nil {
 		return err
 	}
@@ -150,6 +153,10 @@ func (m *crowdMember) delaySome(ctx context.Context, call hearsay.CallInfo, next
 }
 
 func (c *crowd) sendAny(m *crowdMember) {
+	if draw.OneIn(m.Rand(), 150) {
+		c.sendExport(m, c.isPlanned)
+		return
+	}
 	if draw.OneIn(m.Rand(), 60) {
 		c.sendRange(m, c.isPlanned)
 		return

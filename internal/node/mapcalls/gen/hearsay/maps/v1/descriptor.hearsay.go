@@ -12,7 +12,7 @@ const _ = wire.Version2_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x95\v\n\x1ahearsay/maps/v1/maps.proto\x12\x0fhearsay.maps.v1" +
+	"\n\xf5\v\n\x1ahearsay/maps/v1/maps.proto\x12\x0fhearsay.maps.v1" +
 	"\"\xc1\x02\n\aRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n\vschema_hash\x18" +
 	"\x02 \x01(\x06R\nschemaHash\x12\x10\n\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n\x05shard\x18\x04 \x01" +
 	"(\rR\x05shard\x121\n\arecords\x18\x05 \x03(\v2\x17.hearsay.maps.v1.Rec" +
@@ -27,18 +27,20 @@ const fileDescriptorSet = "" +
 	"ersion\x122\n\achanges\x18\a \x01(\v2\x18.hearsay.maps.v1.Change" +
 	"sR\achanges\"z\n\x06Record\x12\x10\n\x03key\x18\x01 \x01(\fR\x03key\x12\x18\n\amessag" +
 	"e\x18\x02 \x01(\fR\amessage\x12\x18\n\aexpires\x18\x03 \x01(\x04R\aexpires\x12\x10\n\x03tt" +
-	"l\x18\x04 \x01(\x03R\x03ttl\x12\x18\n\aversion\x18\x05 \x01(\x06R\aversion\"\x85\x01\n\x04Poll\x12" +
+	"l\x18\x04 \x01(\x03R\x03ttl\x12\x18\n\aversion\x18\x05 \x01(\x06R\aversion\"\xb0\x01\n\x04Poll\x12" +
 	"\x16\n\x06shards\x18\x01 \x01(\rR\x06shards\x12\x16\n\x06prefix\x18\x02 \x01(\fR\x06prefix\x12" +
 	"7\n\tpositions\x18\x03 \x03(\v2\x19.hearsay.maps.v1.PositionR\tp" +
-	"ositions\x12\x14\n\x05waits\x18\x04 \x01(\bR\x05waits\"k\n\bPosition\x12\x14\n\x05sh" +
-	"ard\x18\x01 \x01(\rR\x05shard\x12\x16\n\x06tenure\x18\x02 \x01(\x06R\x06tenure\x12\x16\n\x06chan" +
-	"ge\x18\x03 \x01(\x04R\x06change\x12\x19\n\bis_reset\x18\x04 \x01(\bR\aisReset\"\xa8\x01\n\a" +
-	"Changes\x12\x16\n\x06holder\x18\x01 \x01(\tR\x06holder\x127\n\tpositions\x18\x02 \x03" +
-	"(\v2\x19.hearsay.maps.v1.PositionR\tpositions\x121\n\areco" +
-	"rds\x18\x03 \x03(\v2\x17.hearsay.maps.v1.RecordR\arecords\x12\x19\n\bh" +
-	"as_more\x18\x04 \x01(\bR\ahasMore\"\xa0\x01\n\vDescription\x12\x12\n\x04name\x18\x01" +
-	" \x01(\tR\x04name\x12\x12\n\x04type\x18\x02 \x01(\tR\x04type\x12\x1f\n\vschema_hash\x18\x03 " +
-	"\x01(\x06R\nschemaHash\x12\x16\n\x06shards\x18\x04 \x01(\rR\x06shards\x12\x16\n\x06copie" +
-	"s\x18\x05 \x01(\rR\x06copies\x12\x18\n\aproblem\x18\x06 \x01(\tR\aproblemBUZSgit" +
+	"ositions\x12\x14\n\x05waits\x18\x04 \x01(\bR\x05waits\x12)\n\x04hold\x18\x05 \x01(\x0e2\x15.h" +
+	"earsay.maps.v1.HoldR\x04hold\"k\n\bPosition\x12\x14\n\x05shard\x18\x01" +
+	" \x01(\rR\x05shard\x12\x16\n\x06tenure\x18\x02 \x01(\x06R\x06tenure\x12\x16\n\x06change\x18\x03 " +
+	"\x01(\x04R\x06change\x12\x19\n\bis_reset\x18\x04 \x01(\bR\aisReset\"\xa8\x01\n\aChang" +
+	"es\x12\x16\n\x06holder\x18\x01 \x01(\tR\x06holder\x127\n\tpositions\x18\x02 \x03(\v2\x19." +
+	"hearsay.maps.v1.PositionR\tpositions\x121\n\arecords\x18\x03" +
+	" \x03(\v2\x17.hearsay.maps.v1.RecordR\arecords\x12\x19\n\bhas_mo" +
+	"re\x18\x04 \x01(\bR\ahasMore\"\xa0\x01\n\vDescription\x12\x12\n\x04name\x18\x01 \x01(\tR" +
+	"\x04name\x12\x12\n\x04type\x18\x02 \x01(\tR\x04type\x12\x1f\n\vschema_hash\x18\x03 \x01(\x06R\n" +
+	"schemaHash\x12\x16\n\x06shards\x18\x04 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x05 \x01" +
+	"(\rR\x06copies\x12\x18\n\aproblem\x18\x06 \x01(\tR\aproblem*3\n\x04Hold\x12\r\n\t" +
+	"HOLD_NONE\x10\x00\x12\x0e\n\nHOLD_BEGIN\x10\x01\x12\f\n\bHOLD_END\x10\x02BUZSgit" +
 	"hub.com/hearsay-gossip/hearsay/internal/node/map" +
 	"calls/gen/hearsay/maps/v1;mapsv1b\x06proto3"

@@ -19,6 +19,7 @@ type Poll struct {
 	Positions []Position
 	// Whether the leaseholder is to wait a few seconds for a change.
 	Waits bool
+	Hold  Hold
 
 	unknown wire.Unknown
 }
@@ -55,6 +56,14 @@ func (m *Poll) GetWaits() bool {
 	return false
 }
 
+// GetHold returns Hold, or the zero value if it is absent or m is nil.
+func (m *Poll) GetHold() Hold {
+	if m != nil {
+		return m.Hold
+	}
+	return 0
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *Poll) String() string {
 	return wire.Text(m)
@@ -82,6 +91,9 @@ func (m *Poll) Size() int {
 	}
 	if m.Waits {
 		n += 2
+	}
+	if m.Hold != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Hold))
 	}
 	return n
 }
@@ -119,6 +131,13 @@ func (m *Poll) AppendTo(b []byte) []byte {
 	}
 	if m.Waits {
 		b = append(b, 0x20, 1)
+	}
+	if v := uint64(m.Hold); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -223,6 +242,19 @@ func (m *Poll) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Waits = false
 	}
+	// hold
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Hold = Hold(v)
+	} else {
+		m.Hold = 0
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -281,6 +313,13 @@ func (m *Poll) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Waits = v != 0
+		case 0x28:
+			// hold
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Hold = Hold(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -318,6 +357,9 @@ func (m *Poll) Equal(o *Poll) bool {
 	if m.Waits != o.Waits {
 		return false
 	}
+	if m.Hold != o.Hold {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -345,6 +387,7 @@ func (m *Poll) CopyFrom(o *Poll) {
 		c.Positions[i].CopyFrom(&o.Positions[i])
 	}
 	c.Waits = o.Waits
+	c.Hold = o.Hold
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
