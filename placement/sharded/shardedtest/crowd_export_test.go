@@ -14,7 +14,11 @@ import (
 // During an export, a member writes rounds: it raises the keys of a chain to the number of the round, one after the other. A round
 // begins when the last key has the number before. So at any instant, the values fall along the chain, by at most 1 in all.
 
-const chainKeys = 5
+const (
+	chainKeys = 5
+	// chainPrefix sorts after all other keys of a crowd.
+	chainPrefix = "round"
+)
 
 var raiseText = sharded.NewUpdate("raise", func(item *sharded.Item[wire.StringValue], least *wire.Int64Value) (*wire.Int64Value, error) {
 	number := max(numberIn(item.Value), least.Value)
@@ -30,7 +34,7 @@ func numberIn(value *wire.StringValue) int64 {
 // writeChain writes rounds until a write fails, or it is told to end.
 func (c *crowd) writeChain(m *crowdMember, mustEnd func() bool) {
 	for key, round := chainKeys-1, int64(0); !mustEnd(); key = (key + 1) % chainKeys {
-		got, err := raiseText.Call(context.Background(), m.texts, fmt.Sprint("chain", key), &wire.Int64Value{Value: round})
+		got, err := raiseText.Call(context.Background(), m.texts, fmt.Sprint(chainPrefix, key), &wire.Int64Value{Value: round})
 		if err != nil {
 			return
 		} else if key == chainKeys-1 {
@@ -75,7 +79,7 @@ func chainIn(export []byte) (chain [chainKeys]int64, _ error) {
 	err = file.Each(func(r backupfile.Record) error {
 		var value wire.StringValue
 		err := value.Unmarshal(r.Message)
-		if number, isOfChain := bytes.CutPrefix(r.Key, []byte("chain")); isOfChain {
+		if number, isOfChain := bytes.CutPrefix(r.Key, []byte(chainPrefix)); isOfChain {
 			chain[number[0]-'0'] = numberIn(&value)
 		}
 		return err

@@ -41,6 +41,9 @@ func (c *crowd) sendRange(m *crowdMember, mustSucceed bool) {
 	m.open++
 	m.Go(func() {
 		for item, err := range m.texts.Range(context.Background(), selected) {
+			if selected.Prefix == "" && !isCutShort && err == nil && strings.HasPrefix(item.Key, chainPrefix) {
+				break
+			}
 			switch isCutShort = err != nil || len(values)+1 == selected.Limit; {
 			case err != nil && mustSucceed:
 				c.t.Errorf("%v: the range %+v at %v has failed: %v", c.Now(), selected, m, err)
