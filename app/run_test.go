@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -266,14 +267,10 @@ func TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		want(t, status.Findings, "hearsay map export NAME -member n2")
-		var saved []typedmaps.Entry
-		request := typedmaps.PageRequest{Target: typedmaps.Target{Map: "notes", Member: "n2"}}
-		for isDone := false; !isDone; isDone = request.Cursor == "" {
-			page, err := maps.Page(t.Context(), request)
-			must(t, err)
-			saved = append(saved, page.Entries...)
-			request.Cursor = page.Cursor
-		}
+		var export bytes.Buffer
+		must(t, maps.Backup(t.Context(), &export, typedmaps.BackupRequest{Map: new("notes"), Member: "n2"}, nil))
+		checked, err := maps.CheckBackup(t.Context(), bytes.NewReader(export.Bytes()))
+		must(t, err)
 
 		want(t, status.Findings, "stop n2, delete quorum.db")
 		want(t, status.Findings, "the folder maps")
@@ -283,8 +280,7 @@ func TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		want(t, status.Findings, "hearsay map import NAME")
-		_, err = maps.Put(t.Context(), typedmaps.Target{Map: "notes"}, slices.Values(saved))
-		must(t, err)
+		must(t, maps.Restore(t.Context(), checked, &export))
 		want(t, ask(t, "GET", "127.0.0.2:8080/1"), "200 kept")
 		want(t, ask(t, "GET", "127.0.0.1:8080/2"), "200 kept")
 	})

@@ -45,7 +45,7 @@ func importMemoryOf(key string, entries ...backup.Content) (bytes int) {
 // add takes the next entry. The entries of one key must be adjacent in the input.
 func (in *importInput) add(e backup.Entry) error {
 	switch at := (fieldKey{e.Field, e.Key}); {
-	case at != in.open.fieldKey || len(in.open.entries) == 0:
+	case at != in.open.fieldKey || len(in.open.entries) == 0 || in.open.isReplacedBy(e.Content):
 		in.closeKey()
 		in.open.fieldKey = at
 	case e.Line > 0 && !in.open.isContinuedBy(e.Content):
@@ -76,19 +76,24 @@ func (in *importInput) closeKey() {
 	in.keys = append(in.keys, &importKey{fieldKey: in.open.fieldKey, entries: entries})
 }
 
-// finish sorts the keys, and refuses one that the input has twice.
+// finish sorts the keys, and keeps the later of two entries for one key. It refuses a repeated raw entry.
 func (in *importInput) finish() error {
 	in.closeKey()
 	slices.SortFunc(in.keys, func(a, b *importKey) int {
 		return cmp.Or(a.compareTo(b.fieldKey), cmp.Compare(a.line(), b.line()))
 	})
-	for i := 1; i < len(in.keys); i++ {
-		first := in.keys[i-1]
-		second := in.keys[i]
-		if first.fieldKey == second.fieldKey {
-			return fmt.Errorf("line %d: %w", second.line(), first.repeatedError())
+	kept := in.keys[:0]
+	for _, k := range in.keys {
+		switch last := len(kept) - 1; {
+		case last < 0 || kept[last].fieldKey != k.fieldKey:
+			kept = append(kept, k)
+		case kept[last].isReplacedBy(k.entries[0]):
+			kept[last] = k
+		default:
+			return fmt.Errorf("line %d: %w", k.line(), kept[last].repeatedError())
 		}
 	}
+	in.keys = kept
 	return nil
 }
 
@@ -127,6 +132,11 @@ func (k *importKey) repeatedError() error {
 // compareTo orders keys by field and name.
 func (k *importKey) compareTo(at fieldKey) int {
 	return cmp.Or(k.field.Compare(at.field), cmp.Compare(k.key, at.key))
+}
+
+// isReplacedBy reports whether the key and a later entry for it are both as people write them, without a writer.
+func (k *importKey) isReplacedBy(e backup.Content) bool {
+	return e.Line > 0 && e.Writer == 0 && k.entries[0].Writer == 0
 }
 
 // isContinuedBy reports whether e is a legitimate further entry of the key. Otherwise it is a duplicated line, which could

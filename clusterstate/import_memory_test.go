@@ -133,8 +133,8 @@ func TestImportOfAFileWhoseLastWriteReplacesAll(t *testing.T) {
 	}
 }
 
-func TestImportNamesARepeatedKeyFarFromTheFirst(t *testing.T) {
-	lines := numberedLines(50, `{"key":"%d","counter":1}`)
+func TestImportNamesARepeatedRawEntryFarFromTheFirst(t *testing.T) {
+	lines := numberedLines(50, `{"type":7,"field":1%d,"key_base64":"MA==","base64":"Ag==","writer":"1","written_ms":1,"is_part":true}`)
 	err := importRig(t, 1, 0).refusedImport(lines+lines, ImportOptions{})
 	if !strings.Contains(err.Error(), `line 51: the key "0" is already in line 1:`) {
 		t.Error(err)

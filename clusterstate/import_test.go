@@ -280,10 +280,24 @@ func TestReplacementNeedsAnInputThatShowsItsEnd(t *testing.T) {
 	}
 }
 
+func TestImportReadsEntriesAsThatOfAMapDoes(t *testing.T) {
+	const a, b = `{"key":"a","value":"true","expires_at":"2099-03-04T10:00:00Z"}`, `{"key":"b","counter":2}`
+	r := importRig(t, 1, 0)
+	r.mustImport(0, a+b, ImportOptions{})
+	for _, input := range []string{
+		"[" + a + "," + b + "]",
+		strings.Replace(a, "T1", " 1", 1) + b,
+		`{"key":"a","value":"earlier"}` + b + b + a,
+	} {
+		if result := r.mustImport(0, input, ImportOptions{}); result.Unchanged != 2 || result.Added+result.Changed > 0 {
+			t.Errorf("%s gives %+v", input, result)
+		}
+	}
+}
+
 func TestImportNamesTheBadLine(t *testing.T) {
 	r := importRig(t, 1, 0)
 	for line, want := range map[string]string{
-		`{"key":"a","value":"2"}`:                          "already in line 1",
 		`{"key":"b"}`:                                      `"value" is missing`,
 		`{"key":"b","value":null}`:                         `"value" is missing`,
 		`{"Key":"b","value":""}`:                           `"key" is missing`,
@@ -297,6 +311,8 @@ func TestImportNamesTheBadLine(t *testing.T) {
 		`{"key":"b","counter":9223372036854775808}`:        "integer",
 		`{"key":"b","base64":"*"}`:                         "base64",
 		`{"key":"b","value":"","expires_at":"2030-01-01"}`: "a time",
+		`{"key":"b","value":"","ttl":"1h"}`:                `"expires_at"`,
+		"\ufeff" + `{"key":"b","value":""}`:                "byte order mark",
 		`{"key":"b","value":""`:                            "not closed",
 		`{"hearsay_backup":1}`:                             "one file at a time",
 		`b=1`:                                              "instead of a JSON object",
@@ -311,7 +327,7 @@ func TestImportNamesTheBadLine(t *testing.T) {
 			t.Errorf("%.80s: %v, want %s", line, err, want)
 		}
 	}
-	for input, want := range map[string]string{`[{"key":"a","value":"true"}]`: "text or base64", `{"hearsay_backup":2}`: "newer", "{\x00}\x00": "UTF-16", "\xff\xfe[\x00]\x00": "no entries", "[]": "no entries"} {
+	for input, want := range map[string]string{`{"hearsay_backup":2}`: "newer", "{\x00}\x00": "UTF-16", "\xff\xfe[\x00]\x00": "no entries", "[]": "no entries"} {
 		if err := r.refusedImport(input, ImportOptions{}); !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", input, err, want)
 		}

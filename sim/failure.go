@@ -23,14 +23,14 @@ var (
 )
 
 // Failure is the error of a run in which a rule was broken or code panicked. If the
-// rule is neither yours (Cluster.Always) nor "panic" or "progress", it is a rule of
+// rule is neither yours (Cluster.Always) nor "panic", "progress" or "real time", it is a rule of
 // the protocol, and you have found a bug in hearsay. Please report it with the test
 // and the seed.
 type Failure struct {
 	// Seed is Options.Seed of the run. It reproduces the failure.
 	Seed uint64
-	// Rule is the name of the broken rule. It is "panic" after a panic, and "progress"
-	// if work at one instant does not end.
+	// Rule is the name of the broken rule. It is "panic" after a panic, "progress"
+	// if work at one instant does not end, and "real time" for a context with a real deadline.
 	Rule string
 	// Node is the ID of the node. It is empty if the rule concerns the cluster.
 	Node string

@@ -92,6 +92,9 @@ func (f *function) await(ctx context.Context, condition func() bool) error {
 // errOutside is the error of all methods that wait, if the caller cannot.
 var errOutside = errors.New("only a function that this node runs with Node.Go can wait: call it there")
 
+// ordinaryRemedy ends the errors about code that the simulator cannot control.
+const ordinaryRemedy = "or test the service with apptest.Run, which allows ordinary Go"
+
 // waiting returns the running function, if it belongs to the node and can wait with ctx.
 func (n *Node) waiting(ctx context.Context) (*function, error) {
 	c := n.cluster
@@ -99,8 +102,13 @@ func (n *Node) waiting(ctx context.Context) (*function, error) {
 	if f == nil || f.process.node != n {
 		return nil, fmt.Errorf("sim: %v: %w", n, errOutside)
 	}
+	if coroutine.IsOutside() { // this goroutine races with the simulator, so the run cannot even end
+		panic(fmt.Sprintf("sim: %v is used by an ordinary goroutine, as of a go statement or a WaitGroup: use Node.Go, %s", n, ordinaryRemedy))
+	}
 	if _, isReal := ctx.Deadline(); isReal {
-		return nil, fmt.Errorf("sim: %v: the context expires in real time, which does not pass here: use Node.Context or Node.WithTimeout", n)
+		err := fmt.Errorf("a context on %v expires in real time, which does not pass here: use Node.WithTimeout, %s", n, ordinaryRemedy)
+		c.end(c.ruleFailure("real time", err)) // a caller that retries would hide the cause
+		return nil, fmt.Errorf("sim: %w", err)
 	}
 	f.process.countTurn("a function waits in a loop for something that has happened, or after the end of the process")
 	if c.runErr != nil {

@@ -143,15 +143,27 @@ func TestWaitsNeedFunctionOfTheirNode(t *testing.T) {
 	expect("Node.Go")
 	n.After(0, func() { expect("Node.Go") })
 	other.Go(func() { expect("Node.Go") })
-	n.Go(func() {
-		realTime := testenv.Context(t)
-		if err := n.Await(realTime, func() bool { return true }); err == nil || !strings.Contains(err.Error(), "Node.WithTimeout") {
-			t.Errorf("a context in real time: %v", err)
-		}
-	})
 	run(t, c, time.Minute)
 	if !n.Running() {
 		t.Error("the node has left")
+	}
+}
+
+func TestOrdinaryGoIsNamed(t *testing.T) {
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	n, cause := c.Node("n0"), make(chan any)
+	n.Go(func() {
+		go func() {
+			defer func() { cause <- recover() }()
+			_ = n.WaitJoined(t.Context())
+		}()
+		if got, _ := (<-cause).(string); !strings.Contains(got, "ordinary goroutine") {
+			t.Errorf("a goroutine gets %q", got)
+		}
+		_ = n.WaitJoined(testenv.Context(t))
+	})
+	if err := c.Run(time.Second); err == nil || !strings.Contains(err.Error(), "Node.WithTimeout") {
+		t.Errorf("a context in real time gives %v", err)
 	}
 }
 

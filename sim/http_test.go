@@ -222,10 +222,6 @@ func TestSlowHandlerEndsWithItsNodeOrRequest(t *testing.T) {
 	if _, err := n.Client().Get("http://n1/slow"); err != nil || w.handled["n1"] != 3 {
 		t.Errorf("the handler cannot wait in the test, and goes on: %v", err)
 	}
-	realTime := testenv.Context(t)
-	if _, _, err := w.get(realTime, "http://n1/count"); err == nil || !strings.Contains(err.Error(), "Node.WithTimeout") {
-		t.Errorf("a context in real time: %v", err)
-	}
 	_, _, _ = w.get(t.Context(), "http://n1/count")
 	n.Go(func() { _, _ = n.Client().Get("http://n1/panic") })
 	if failure, ok := errors.AsType[*sim.Failure](w.Run(time.Second)); !ok || failure.Node != "n1" || failure.Rule != "panic" || !strings.Contains(failure.Error(), "http_test.go") {

@@ -66,6 +66,7 @@ func Simulate(t testing.TB, options sim.Options, start func(*app.App) (http.Hand
 		}
 		return ownMain(n)
 	}
+	go watchForStalls(t.Context())
 	var err error
 	c.Cluster, err = sim.New(options)
 	if err != nil {

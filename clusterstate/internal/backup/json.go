@@ -136,8 +136,6 @@ func (t *textReader) entryOf(f *fields) Entry {
 		isUnmarked := t.Format == Export && e.Shape == "" && !e.IsPart
 		e.MayBePart = isUnmarked && isAmount(e.Value)
 		return e
-	case t.objects.IsArray() && f.has("value"):
-		f.fail(`in an array without "flags", a value may be text or base64: convert the file with jq -c '.[]' for text, or with jq '.[].flags=0' for base64`)
 	}
 	return kvEntry(f)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -140,14 +141,17 @@ func kvEntry(f *fields) Entry {
 		data = []byte(text)
 	}
 	e := kvValue(key, data)
-	at := new(time.Time)
-	if f.optional("expires_at", at) {
-		if at.Unix() <= 0 { // many programs write a zero time for "never"
-			f.fail(`the field "expires_at" is %s: omit it for a value that never expires`, at.Format(time.RFC3339))
+	if f.has("expires") || f.has("ttl") {
+		f.fail(`"expires" and "ttl" are for the entries of a map: give the time as "expires_at"`)
+	}
+	var expiry string
+	if f.optional("expires_at", &expiry) {
+		at, err := notation.Expiry(expiry)
+		if err != nil {
+			f.fail(`the field "expires_at" is %.60q: %v`, expiry, err)
 		}
-		e.Value += encodeField(tagExpiresAt, wire.NewTimestamp(*at).AppendTo(nil))
-		// Round up, so that nothing expires early, and avoid 0, which means never.
-		e.Expires = max(at.Add(time.Millisecond-1).UnixMilli(), 1)
+		e.Value += encodeField(tagExpiresAt, wire.NewTimestamp(at).AppendTo(nil))
+		e.Expires = at.Add(time.Millisecond - 1).UnixMilli() // rounded up, so that nothing expires early
 	}
 	return e
 }

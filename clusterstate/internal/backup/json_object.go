@@ -1,12 +1,10 @@
 package backup
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 )
@@ -35,9 +33,6 @@ func (f *fields) optional(name string, target any) bool {
 	delete(f.unread, name)
 	if text == nil || string(text) == "null" {
 		return false
-	}
-	if _, isTime := target.(*time.Time); isTime {
-		text = bytes.Replace(text, []byte(" "), []byte("T"), 1) // RFC 3339 allows both
 	}
 	isValid := text[0] != '[' // json.Unmarshal would accept an array of numbers for a []byte
 	if isValid {
@@ -71,8 +66,6 @@ func expectation(target any) string {
 		return "a string in UTF-8"
 	case *[]byte:
 		return "a string in base64"
-	case *time.Time:
-		return `a time such as "2030-01-31T12:00:00Z"`
 	case *bool:
 		return "true or false"
 	case *uint32:

@@ -67,6 +67,14 @@ func (r *Routine) Exit() {
 	runtime.Goexit()
 }
 
+// IsOutside reports whether the caller is certainly on an ordinary goroutine.
+func IsOutside() bool {
+	var callers [100]uintptr
+	depth := runtime.Callers(0, callers[:])
+	const belowTop = 2 // the last caller is always runtime.goexit
+	return depth < len(callers) && runtime.FuncForPC(callers[depth-belowTop]).Name() != "runtime.corostart"
+}
+
 func ignoreKill() {
 	if cause := recover(); cause != nil && cause != (killed{}) {
 		panic(cause)

@@ -169,6 +169,8 @@ func (w *window) explainStart(err error) error {
 	}
 	found, _, _ := bytes.Cut(w.kept.Bytes(), []byte("\n"))
 	switch {
+	case bytes.HasPrefix(found, []byte("\ufeff")):
+		return errors.New("another file begins here, with a byte order mark: import one file at a time")
 	case bytes.HasPrefix(found, []byte("{")):
 		return errors.New("a comma is missing between two entries, or stands before the first")
 	case bytes.HasPrefix(found, []byte(",")), bytes.HasPrefix(found, []byte("]")):

@@ -210,6 +210,16 @@ func Duration(value string) (time.Duration, error) {
 // noEntry matches a port, and the start of a comment or of a remark.
 var noEntry = regexp.MustCompile(`^(:?\d+$|[#(=-]|//|:$)`)
 
+// Expiry reads a time in RFC 3339, which may have a space in place of the T. It refuses times up to 1970, because many programs write one
+// for "never".
+func Expiry(value string) (time.Time, error) {
+	at, err := time.Parse(time.RFC3339Nano, strings.Replace(value, " ", "T", 1))
+	if err != nil || at.Unix() <= 0 || at.UTC().Year() > 9999 {
+		return at, errors.New(`give a time such as "2030-01-31T12:00:00Z", or omit it for a value that never expires`)
+	}
+	return at, nil
+}
+
 // Words splits a list whose entries have no spaces, such as addresses, at commas, semicolons and spaces. It may
 // have the brackets and quotes of JSON. A part such as "host 7946" stays whole, so that it is refused.
 func Words(list string) []string {

@@ -121,9 +121,9 @@ func (e Entry) expiry() (expires uint64, ttl int64, _ error) {
 	case e.Expires != nil && e.TTL != nil:
 		return 0, 0, errors.New(`it has both "expires" and "ttl": give only one`)
 	case e.Expires != nil:
-		at, err := time.Parse(time.RFC3339Nano, *e.Expires)
-		if err != nil || at.UnixMicro() <= 0 || at.UTC().Year() > 9999 { // many programs write a zero time for "never"
-			return 0, 0, fmt.Errorf(`"expires" is %.60q: give a time such as "2030-01-31T12:00:00Z", or omit it for never`, *e.Expires)
+		at, err := notation.Expiry(*e.Expires)
+		if err != nil {
+			return 0, 0, fmt.Errorf(`"expires" is %.60q: %w`, *e.Expires, err)
 		}
 		return uint64(at.UnixMicro()), 0, nil
 	case e.TTL != nil:

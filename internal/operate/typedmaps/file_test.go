@@ -122,7 +122,7 @@ func TestBadFilesAreRefusedWithTheirLine(t *testing.T) {
 		{`{"key":"a","encoded":"Cg=="}`, "not a valid"},
 		{`{"key":"a","value":"x","ttl":"-1s"}`, "positive duration"},
 		{`{"key":"a","value":"x","ttl":"60"}`, "positive duration"},
-		{`{"key":"a","value":"x","expires":"0001-01-01T00:00:00Z"}`, "omit it for never"},
+		{`{"key":"a","value":"x","expires":"0001-01-01T00:00:00Z"}`, "never expires"},
 		{`{"value":"x","key":"` + strings.Repeat("k", 2049) + `"}`, "up to 2048"},
 		{`{"key":"a","value":"` + strings.Repeat("v", 250<<10) + `"}`, "up to 256000"},
 		{"[" + good, "closing } or ]"},
@@ -132,7 +132,7 @@ func TestBadFilesAreRefusedWithTheirLine(t *testing.T) {
 		{edited(`"y"`, `"z"`), `line 3: key "b": "value" and "encoded" differ`},
 		{edited(good, ""), `change this line to {"keys":1}`},
 		{edited(`:1,`, `:2,`), "format 2"},
-		{edited("String", "Bytes"), "a map of its type"},
+		{strings.Replace(edited("String", "Bytes"), "links", "other", 1), "a map of its type"},
 		{good + `{"keys":1}`, "first line is missing"},
 		{stringExport + good, "more follows"},
 	} {
