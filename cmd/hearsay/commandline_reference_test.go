@@ -32,7 +32,7 @@ var referencePages = []struct{ file, title, commands string }{
 	{"quorum", "Using locks and the quorum", "lock quorum"},
 	{"kv", "Using the key-value store", "kv"},
 	{"field", "Using typed cluster state", "field"},
-	{"map", "Using sharded maps", "map"},
+	{"map", "Using sharded maps", "map backup"},
 	{"replicas", "Recovering the replicas of shards", "replicas"},
 	{"call", "Calling methods", "call"},
 	{"topics", "Using topics", "publish subscribe"},

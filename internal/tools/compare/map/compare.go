@@ -58,7 +58,7 @@ type comparison struct {
 func (r *comparison) parse(args []string) error {
 	flags := flag.NewFlagSet("compare", flag.ExitOnError)
 	choose(flags, &r.stores, "stores", "disk", "memory")
-	choose(flags, &r.requests, "requests", "put", "get", "put-many", "get-many", "large")
+	choose(flags, &r.requests, "requests", "put", "get", "put-many", "get-many", "page", "feed", "large")
 	keys := flags.String("keys", "100000,1000000", "a `list` of the numbers of keys")
 	if err := r.parseWithLoad(flags, args); err != nil {
 		return err
@@ -175,16 +175,21 @@ func (r *comparison) measureSystem(ctx context.Context, c *cluster, system strin
 		return err
 	}
 	for _, request := range r.requestsFor(c.dataset) {
-		if isMany(request) && system != "hearsay" {
+		if isMany(request) && system != "hearsay" || system == "redis" && (request == "page" || request == "feed") {
 			continue
 		}
 		all, err := r.measureRequest(ctx, c, request)
 		if err != nil {
 			return err
 		}
-		if request == "large" {
+		switch {
+		case request == "large":
 			request = "put of 16 KiB"
-		} else if isMany(request) {
+		case request == "page":
+			request = fmt.Sprintf("page of %d keys", manyKeys)
+		case request == "feed":
+			request = "one put, until a feed has it"
+		case isMany(request):
 			request = fmt.Sprintf("%s, each of %d keys", strings.TrimSuffix(request, "-many"), manyKeys)
 		}
 		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, benchreport.SpreadOf(all, round.rate),
@@ -212,12 +217,18 @@ func (r round) bytesWritten() float64 { return float64(r.written / int64(r.Reque
 
 // measureRequest returns the rounds of all clients.
 func (r *comparison) measureRequest(ctx context.Context, c *cluster, request string) ([]round, error) {
-	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: strings.HasPrefix(request, "get"), Duration: r.each}
-	if c.isDurable && request == "put" {
-		load.Duration *= syncedFactor
-	}
-	if isMany(request) {
-		load.IsMany, load.Clients = true, min(r.clients, manyClients)
+	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, Request: Request(request), Duration: r.each}
+	switch load.Request {
+	case "large":
+		load.Request = put
+	case put:
+		if c.isDurable {
+			load.Duration *= syncedFactor
+		}
+	case putMany, getMany, page:
+		load.Clients = min(r.clients, manyClients)
+	case feed:
+		load.Clients = 1
 	}
 	return r.measureLoad(ctx, c, fmt.Sprintf("%s-%d-%s", c.store(), c.keys, request), load)
 }
@@ -236,7 +247,7 @@ func (r *comparison) measureLoad(ctx context.Context, c *cluster, name string, l
 		if err != nil {
 			return nil, err
 		}
-		if load.IsMany { // the figures are for one key
+		if isMany(string(load.Request)) { // the figures are for one key
 			outcome.Requests *= manyKeys
 			outcome.PerSecond *= manyKeys
 		}

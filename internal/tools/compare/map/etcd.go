@@ -114,12 +114,15 @@ func (d dataset) fillEtcd(ctx context.Context, address string) error {
 // OpenEtcd makes the worker a client of etcd.
 func (w *Worker) OpenEtcd(address string, _ *none) error {
 	conn, err := dialEtcd(address)
-	w.db = etcdClient{etcdserverpb.NewKVClient(conn)}
+	w.db = etcdClient{etcdserverpb.NewKVClient(conn), etcdserverpb.NewWatchClient(conn)}
 	return err
 }
 
 // etcdClient is the database of etcd. Its reads are linearizable, like those of a map.
-type etcdClient struct{ etcdserverpb.KVClient }
+type etcdClient struct {
+	etcdserverpb.KVClient
+	etcdserverpb.WatchClient
+}
 
 func (c etcdClient) put(ctx context.Context, key string, value []byte) error {
 	_, err := c.Put(ctx, &etcdserverpb.PutRequest{Key: []byte(key), Value: value})
@@ -132,4 +135,30 @@ func (c etcdClient) get(ctx context.Context, key string) (int, error) {
 		return 0, err
 	}
 	return len(response.Kvs[0].Value), nil
+}
+
+// page needs the end, because etcd counts all keys of a range, whatever the limit.
+func (c etcdClient) page(ctx context.Context, after, end string) (int, error) {
+	response, err := c.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte(after), RangeEnd: []byte(end), Limit: manyKeys})
+	return len(response.GetKvs()), err
+}
+
+func (c etcdClient) follow(ctx context.Context, changes chan<- error) error {
+	stream, err := c.Watch(ctx)
+	if err != nil {
+		return err
+	}
+	create := &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: &etcdserverpb.WatchCreateRequest{Key: []byte(feedKey)}}
+	if err := stream.Send(&etcdserverpb.WatchRequest{RequestUnion: create}); err != nil {
+		return err
+	}
+	if _, err := stream.Recv(); err != nil {
+		return err
+	}
+	go func() {
+		for err := error(nil); err == nil; changes <- err {
+			_, err = stream.Recv()
+		}
+	}()
+	return nil
 }

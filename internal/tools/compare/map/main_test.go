@@ -39,10 +39,10 @@ func (brokenDatabase) get(context.Context, string) (int, error)  { return 0, nil
 
 func TestFailedWritesAndMissingValuesAreNoResult(t *testing.T) {
 	w := Worker{db: brokenDatabase{}}
-	for _, isRead := range []bool{false, true} {
-		err := w.Run(Load{Clients: 2, Keys: 10, Bytes: smallBytes, IsRead: isRead}, new(Outcome))
+	for _, request := range []Request{put, get} {
+		err := w.Run(Load{Clients: 2, Keys: 10, Bytes: smallBytes, Request: request}, new(Outcome))
 		if err == nil {
-			t.Errorf("with IsRead=%v, the load has succeeded", isRead)
+			t.Errorf("each %s has succeeded", request)
 		}
 	}
 }

@@ -172,6 +172,30 @@ func (m *member) getMany(ctx context.Context, keys []string) error {
 	return err
 }
 
+func (m *member) page(ctx context.Context, after, _ string) (keys int, _ error) {
+	for _, err := range m.values.Range(ctx, sharded.Keys{After: after, Limit: manyKeys}) {
+		if err != nil {
+			return keys, err
+		}
+		keys++
+	}
+	return keys, nil
+}
+
+func (m *member) follow(ctx context.Context, changes chan<- error) error {
+	complete := make(chan error, 1)
+	go func() {
+		next := chan<- error(complete)
+		for change, err := range m.values.Changes(ctx, feedKey) {
+			if next == changes || change.Complete || err != nil {
+				next <- err
+				next = changes
+			}
+		}
+	}()
+	return <-complete
+}
+
 // watchFindings collects findings until the node stops.
 func (m *member) watchFindings() {
 	for range time.Tick(500 * time.Millisecond) {

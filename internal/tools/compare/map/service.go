@@ -60,7 +60,7 @@ func (r *comparison) measureService(ctx context.Context, c *cluster, system stri
 		if err != nil {
 			return err
 		}
-		load := Load{Clients: 1, Keys: c.keys, Bytes: c.bytes, IsRead: request == "get", Duration: r.each}
+		load := Load{Clients: 1, Keys: c.keys, Bytes: c.bytes, Request: Request(request), Duration: r.each}
 		one, err := r.measureLoad(ctx, c, "one-client-"+request, load)
 		if err != nil {
 			return err

@@ -37,10 +37,10 @@ func TestFailuresBehindHTTPAreNoResult(t *testing.T) {
 	if err := w.OpenHTTP([]string{server.Listener.Addr().String()}, nil); err != nil {
 		t.Fatal(err)
 	}
-	for _, isRead := range []bool{false, true} {
-		err := w.Run(Load{Clients: 2, Keys: 10, Bytes: smallBytes, IsRead: isRead}, new(Outcome))
+	for _, request := range []Request{put, get} {
+		err := w.Run(Load{Clients: 2, Keys: 10, Bytes: smallBytes, Request: request}, new(Outcome))
 		if err == nil || !strings.Contains(err.Error(), "refused") {
-			t.Errorf("with IsRead=%v, the load has ended with %v", isRead, err)
+			t.Errorf("the load of each %s has ended with %v", request, err)
 		}
 	}
 }

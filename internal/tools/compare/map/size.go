@@ -163,7 +163,7 @@ func (r *sizeRun) start(ctx context.Context) error {
 		used.took.Seconds(), heap/stored, disk/stored)
 	fmt.Fprint(r.out, benchreport.HeaderWithText([]int{0, 11}, "Step", "Seconds", "CPU, s", "Sent, MB", "Written, MB",
 		"Heap, MB", "Disk, MB", "Other writes that failed", "p50, ms", "p99, ms", "Max, ms", "Findings"))
-	return r.client.call(ctx, "Run", Load{Clients: 64, Keys: min(r.keys, 2000), Bytes: r.bytes, IsRead: true}, nil)
+	return r.client.call(ctx, "Run", Load{Clients: 64, Keys: min(r.keys, 2000), Bytes: r.bytes, Request: get}, nil)
 }
 
 // sizes returns the bytes of live heap and of disk, for all members together.
