@@ -2,12 +2,14 @@ package app
 
 import (
 	"bytes"
+	"io"
 	"net/http"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -34,6 +36,9 @@ func TestRestoreComesBeforeTheFirstRequestAndOnlyOnce(t *testing.T) {
 		launch(t, memberOfThree(3)+" -restore absent", startNotes)
 		want(t, ask(t, "GET", "127.0.0.2:8080/a"), "200 saved")
 		want(t, ask(t, "PUT", "127.0.0.2:8080/a?newer"), "200 newer")
+		if metrics := ask(t, "GET", "127.0.0.2:9746/metrics"); strings.Contains(metrics, "restore_unfinished") {
+			t.Error("the finding outlasts the restore")
+		}
 		must(t, stop())
 		launch(t, memberOfThree(1)+" -restore shop.backup", startNotes)
 		want(t, ask(t, "GET", "127.0.0.1:8080/a"), "200 newer")
@@ -49,5 +54,20 @@ func TestRestoreIntoAClusterWithDataEndsTheMember(t *testing.T) {
 		if want(t, err, `data in the map "notes"`); time.Since(began) > time.Minute {
 			t.Errorf("the refusal has taken %v", time.Since(began))
 		}
+	})
+}
+
+func TestUnfinishedRestoreIsAFindingAndHasNoBackup(t *testing.T) {
+	testenv.Slow(t)
+	inEmptyDirectory(t, func(t *testing.T) {
+		started := make(chan *App, 1)
+		launch(t, "-restore misspelt", func(a *App) (http.Handler, error) {
+			started <- a
+			return startNotes(a)
+		})
+		time.Sleep(10 * time.Second)
+		want(t, ask(t, "GET", "127.0.0.1:9746/metrics"), `kind="restore_unfinished"`)
+		err := typedmaps.NewService((<-started).AnyNode).Backup(t.Context(), io.Discard, typedmaps.BackupRequest{Map: new("notes")}, nil)
+		want(t, err, "has not finished its restore")
 	})
 }

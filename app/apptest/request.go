@@ -29,7 +29,10 @@ func (c *Cluster) Do(id string, request *http.Request) *httptest.ResponseRecorde
 	c.t.Helper()
 	recorder := httptest.NewRecorder()
 	call := c.serve(id, recorder, request)
-	if err := c.Until(call.isOver, patience); err != nil {
+	err := c.Until(call.isOver, patience)
+	if failure, isFailure := errors.AsType[*sim.Failure](err); isFailure {
+		c.t.Fatalf("%s %s at %s: %v", request.Method, request.URL, id, failure)
+	} else if err != nil {
 		c.t.Fatalf("%s %s at %s has not returned (use Cluster.Stream for a stream): %v", request.Method, request.URL, id, err)
 	}
 	if !call.hasReturned {

@@ -22,8 +22,9 @@ import (
 func backupCommand(h host) *cobra.Command {
 	f := &nodeFlags{host: h}
 	c := &cobra.Command{
-		Use:   "backup FILE",
-		Short: "Save all maps and the cluster state of one instant",
+		Use:        "backup FILE",
+		SuggestFor: []string{"restore"},
+		Short:      "Save all maps and the cluster state of one instant",
 		Long: `Writes all sharded maps and the cluster state to FILE, as they were at one instant, or fails and
 leaves FILE as it was. If FILE is "-", the backup goes to standard output. The cluster keeps
 serving. Its writes wait for a few round trips at the end, and never for longer than a second.

@@ -131,7 +131,7 @@ func (m *Member) holdRequests(next http.Handler) http.Handler {
 			err := m.WaitUsable(ctx)
 			cancel()
 			if err != nil {
-				http.Error(w, "this member is still waiting for its cluster", http.StatusServiceUnavailable)
+				http.Error(w, "this member is still waiting for its cluster's data", http.StatusServiceUnavailable)
 				return
 			}
 		}

@@ -14,10 +14,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/data/backupfile"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 )
 
@@ -30,8 +32,8 @@ import (
 const (
 	restoreLock = "hearsay/restore"
 	restoreDone = "done"
-	// restoringMethod is handled by each member that waits for the restore.
-	restoringMethod = methods.PrivatePrefix + "app/restoring"
+	// findingRestore lasts until the restore is done.
+	findingRestore = "restore_unfinished"
 	// restorePause is the time between two looks at the progress, and stepTimeout limits one.
 	restorePause = time.Second
 	stepTimeout  = 10 * time.Second
@@ -62,6 +64,8 @@ type restore struct {
 	open func() (io.ReadCloser, error)
 	// awaited says why the restore is not done.
 	awaited atomic.Pointer[string]
+	// hasSeenUnfinished is false while this process has not seen the time before the end of the restore.
+	hasSeenUnfinished bool
 }
 
 // refusal is an error after which another attempt would fail too.
@@ -71,7 +75,7 @@ type refusal struct{ error }
 // Call it before the start function, on a member with a quorum. refuse gets the error if the backup cannot be restored.
 func (m *Member) AwaitRestore(open func() (io.ReadCloser, error), refuse func(error)) error {
 	r := &restore{Member: m, maps: typedmaps.NewService(m.node), open: open}
-	r.awaited.Store(new("it has not begun"))
+	r.await("it has not begun")
 	m.restored = make(chan struct{})
 	removePart := nodeapi.Of(m.node).Host.AddPart(func() nodeapi.Need {
 		return nodeapi.Need{Text: "waiting for the restore: " + *r.awaited.Load(), IsEssential: true}
@@ -80,11 +84,28 @@ func (m *Member) AwaitRestore(open func() (io.ReadCloser, error), refuse func(er
 		if err := r.run(); err == nil {
 			close(m.restored)
 			removePart()
+			m.node.Report(findingRestore, hearsay.Report{})
 		} else if m.node.Err() == nil {
 			refuse(err)
 		}
 	})
-	return m.node.HandleCalls(hearsay.Signature{Name: restoringMethod}, func(context.Context, []byte) ([]byte, error) { return nil, nil })
+	return m.node.HandleCalls(hearsay.Signature{Name: mapcalls.Restore}, func(context.Context, []byte) ([]byte, error) {
+		if nodecore.Receives(m.restored) {
+			return []byte(mapcalls.RestoreDone), nil
+		}
+		return nil, nil
+	})
+}
+
+// await shows why the restore is not done, and reports whether that is news.
+func (r *restore) await(cause string) (isNew bool) {
+	r.node.Report(findingRestore, hearsay.Report{Findings: []hearsay.Finding{{
+		Kind: findingRestore, Subject: diagnosis.Subject{Type: diagnosis.OfCluster},
+		Problem: fmt.Sprintf("the service is closed until its restore has finished: %.400s", cause),
+		Remedy:  "wait while a member writes the keys; otherwise remove the cause, and keep -restore on all members",
+	}}})
+	before := r.awaited.Swap(&cause)
+	return before == nil || *before != cause
 }
 
 // run makes attempts until the restore is done or refused, or the node has ended.
@@ -98,8 +119,8 @@ func (r *restore) run() error {
 		} else if problem == nil {
 			return nil
 		}
-		if text := problem.Error(); text != *r.awaited.Swap(&text) {
-			r.node.Logger().Info("waiting for the restore", "cause", text)
+		if r.await(problem.Error()) {
+			r.node.Logger().Warn("waiting for the restore", "cause", problem, "finding", findingRestore)
 		}
 		r.sleep(restorePause)
 		err = r.node.Err()
@@ -141,9 +162,15 @@ func unchanged(progress string) string { return progress }
 func (r *restore) attempt(ctx context.Context) error {
 	progress, err := r.changeProgress(ctx, unchanged)
 	begunID, writer, hasBegun := strings.Cut(progress, " ")
+	r.hasSeenUnfinished = r.hasSeenUnfinished || err == nil && progress != restoreDone
 	switch {
-	case err != nil || progress == restoreDone:
+	case err != nil:
 		return err
+	case progress == restoreDone:
+		if !r.hasSeenUnfinished {
+			r.node.Logger().Warn("the cluster has been restored before, so -restore has no effect")
+		}
+		return nil
 	case hasBegun && writer != r.node.ID():
 		return fmt.Errorf("%s is restoring the backup; if that member is gone for good, begin again with empty data directories", writer)
 	}
@@ -154,14 +181,14 @@ func (r *restore) attempt(ctx context.Context) error {
 	case hasBegun && begunID != checked.ID:
 		return refusal{errors.New("the restore has begun with another backup: give that one, or begin again with empty data directories")}
 	case hasBegun:
-		r.awaited.Store(new("this member is about to repeat it"))
+		r.await("this member is about to repeat it")
 		r.sleep(strayTime)
 	default:
 		if err := r.begin(ctx, checked); err != nil {
 			return err
 		}
 	}
-	r.awaited.Store(new("this member is writing the keys"))
+	r.await("this member is writing the keys")
 	r.node.Logger().Info("restoring the backup", "time", checked.Time, "maps", len(checked.Maps))
 	if err := r.write(ctx, checked); err != nil {
 		return err
@@ -247,7 +274,7 @@ func (r *restore) findObstacle(ctx context.Context) error {
 	}
 	asking, cancel := r.node.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	answers, err := r.node.Call(asking, restoringMethod, nil, members...)
+	answers, err := r.node.Call(asking, mapcalls.Restore, nil, members...)
 	for _, a := range answers {
 		if errors.Is(a.Err, hearsay.ErrNoHandler) {
 			return fmt.Errorf("%s would serve a part of the data: restart it with -restore", a.Member)

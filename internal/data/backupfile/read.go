@@ -61,7 +61,7 @@ func Open(file io.Reader) (*Reader, error) {
 	var h headerLine
 	switch err := json.Unmarshal(line, &h); {
 	case !bytes.HasPrefix(line, []byte(headerStart)):
-		return nil, errors.New("this is not a backup: give the file that the backup has written, uncompressed")
+		return nil, errors.New("this is not a backup: if the file is compressed, unpack it first")
 	case h.Version > version:
 		return nil, fmt.Errorf("the backup has the format %d, which this version cannot read: run the version that has written it", h.Version)
 	case err != nil || h.Version != version:
@@ -83,7 +83,7 @@ func (r *Reader) nextLine() ([]byte, error) {
 	line := r.lines.Bytes()
 	var failure failureLine
 	if bytes.HasPrefix(line, []byte(failureStart)) && json.Unmarshal(line, &failure) == nil {
-		return nil, fmt.Errorf("the backup has failed, and is truncated: %s", failure.Cause)
+		return nil, fmt.Errorf("the backup has failed: %s", failure.Cause)
 	}
 	if !bytes.HasPrefix(line, []byte(trailerStart)) {
 		r.sum = crc32.Update(r.sum, castagnoli, line)
@@ -118,7 +118,7 @@ func (r *Reader) damage() error {
 	if !bytes.HasSuffix(r.lines.Bytes(), []byte("}")) && !r.lines.Scan() {
 		return r.scanError(ErrTruncated)
 	}
-	return fmt.Errorf("line %d: %w", r.number, ErrDamaged)
+	return ErrDamaged
 }
 
 // Next returns the next record, or io.EOF after the last. Only the end of the backup proves that the records are intact.

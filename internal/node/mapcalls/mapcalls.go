@@ -34,6 +34,12 @@ const (
 	Poll = methods.PrivatePrefix + "maps/poll"
 )
 
+// Restore is the method of each member that was started for a restore. It takes nothing, and returns RestoreDone once the restore is.
+const (
+	Restore     = methods.PrivatePrefix + "maps/restore"
+	RestoreDone = "done"
+)
+
 // ErrTooOld is the cause of a request's failure at a member of release 0.6.
 var ErrTooOld = errors.New("a member runs the map with release 0.6, which cannot do this: upgrade it")
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/data/backupfile"
 	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
+	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	"github.com/hearsay-gossip/hearsay/internal/node/mapfeed"
 )
 
@@ -31,6 +32,9 @@ type BackupRequest struct {
 // Backup writes all maps and the cluster state as they were at one instant. state is nil on a node without cluster state. It writes
 // nothing before it has found the maps.
 func (s *Service) Backup(ctx context.Context, w io.Writer, request BackupRequest, state fieldstore.Gatherer) (err error) {
+	if s.isRestoring(ctx) {
+		return errors.New("the cluster has not finished its restore, so it has only a part of its data: run hearsay doctor")
+	}
 	var names []string
 	var gather mapfeed.State
 	omits := ""
@@ -54,6 +58,20 @@ func (s *Service) Backup(ctx context.Context, w io.Writer, request BackupRequest
 	}
 	_, err = mapfeed.Backup(ctx, s.node, w, sources, gather, omits)
 	return err
+}
+
+// isRestoring reports whether a member waits for a restore, and none has seen its end.
+func (s *Service) isRestoring(ctx context.Context) (isAwaited bool) {
+	asking, cancel := s.node.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers, _ := s.node.CallAll(asking, mapcalls.Restore, nil) // the catalog fails for silent members
+	for _, a := range answers {
+		if a.Err == nil && string(a.Response) == mapcalls.RestoreDone {
+			return false
+		}
+		isAwaited = isAwaited || a.Err == nil
+	}
+	return isAwaited
 }
 
 // wholeCluster returns all that a backup must have.
