@@ -40,6 +40,8 @@ type savedMembership struct {
 	// last is the Run of the previous process, without the members that an operator has forgotten since. With a state file that
 	// has only addresses, it is empty.
 	last Run
+	// unmet has those of last.Members that this process has never had in its table. Only an operator removes others.
+	unmet []string
 	// addresses are the saved addresses of the other members, from Coordinator.Rejoin.
 	addresses []netip.AddrPort
 	// until is when the wait for the saved members expires, or 0 if nothing was saved.
@@ -61,6 +63,7 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 	c.begin(now)
 	last = Run{firstOf(sortedSet(last.Members, nil), maxRunMembers), firstOf(sortedSet(last.Outlivers, nil), maxOutlivers)}
 	c.saved.last = last
+	c.saved.unmet = slices.Clone(last.Members)
 	c.saved.next = &last
 	if len(last.Members)+len(last.Outlivers) > 0 {
 		c.saved.beginWait()
@@ -101,11 +104,13 @@ func (s *savedMembership) missesMembers() bool {
 
 // forget stops waiting for an absent member, and reports whether there was such a member.
 func (s *savedMembership) forget(id string) bool {
+	isID := func(other string) bool { return other == id }
+	wasUnmet := slices.Contains(s.unmet, id)
+	s.unmet = slices.DeleteFunc(s.unmet, isID)
 	isSaved := slices.Contains(s.last.Members, id) || slices.Contains(s.last.Outlivers, id)
 	if s.now >= s.until || !isSaved || s.isBack(id) {
-		return false
+		return wasUnmet
 	}
-	isID := func(other string) bool { return other == id }
 	s.last.Members = slices.DeleteFunc(slices.Clone(s.last.Members), isID)
 	s.last.Outlivers = slices.DeleteFunc(slices.Clone(s.last.Outlivers), isID)
 	return true
@@ -113,6 +118,7 @@ func (s *savedMembership) forget(id string) bool {
 
 // step ends the wait when the saved members are back. From then on, it keeps next up to date.
 func (s *savedMembership) step() {
+	s.unmet = slices.DeleteFunc(s.unmet, func(id string) bool { return id == s.cfg.ID || s.table.LookupID(id) != nil })
 	if s.isWaiting() && s.stage == stageUp && !s.missesMembers() {
 		s.isFound = true
 	}

@@ -67,6 +67,7 @@ func (c *Coordinator) Expect(ids []string) {
 func (c *Coordinator) AcceptView(now Instant) {
 	c.begin(now)
 	c.views.presumedDead = nil
+	c.saved.unmet = nil
 	c.assessor.isAccepted = true
 	c.assessor.outage.acceptedAt = c.now
 	if c.hasRecord() && c.assessor.getsNoAnswers() {

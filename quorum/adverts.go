@@ -33,7 +33,7 @@ type advertIndex struct {
 	// storedGroups maps members to the ID of the group in their data directory, if they are dead or have not called Start.
 	storedGroups map[string]uint64
 	// unread has the running and dead members without an advert whose state may not have arrived. Group.readAdverts removes the
-	// others, as long as this member has no group.
+	// others, and adds the members from before a restart that are not back, as long as this member has no group.
 	unread map[string]bool
 	// heard has the last beats of the voters, also of those that are gone.
 	heard heardBeats
@@ -94,7 +94,7 @@ func (s *knownGroup) isEmptyTrial() bool {
 func (g *Group) readAdverts() {
 	a := &g.adverts
 	a.update(g.node.View())
-	if g.hasGroup() || len(a.unread) == 0 {
+	if g.hasGroup() {
 		return
 	}
 	lacking := g.runtime.Host.LackingState(slices.Collect(maps.Keys(a.unread)))

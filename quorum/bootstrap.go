@@ -19,7 +19,7 @@ import (
 //     working behind a partition, so no timeout may replace it.
 //   - Candidates found a group only if they know of none. A stored group counts too: one in the data directory of a
 //     member that is dead, or has not called Start yet. And they wait for the state of each member that they have heard of,
-//     even a dead one, because it could name a group.
+//     even a dead one or one from before their restart, because it could name a group.
 //   - The first few candidates by name, the signers, each publish a hash of the candidates that they see. When there are
 //     Config.Expect candidates and the hashes agree, the very first candidate founds the group.
 //

@@ -49,6 +49,23 @@ func TestClientKeepsEmptyCandidatesFromFoundingASecondGroup(t *testing.T) {
 	w.wantFinding(w.Node("n5"), findingLost, "n1, n2, n3")
 }
 
+// The newcomers are most of the members that they remember, so their views become current.
+func TestNewcomersRememberAbsentMembersThroughACrash(t *testing.T) {
+	testenv.Slow(t)
+	isLate := false
+	w := newWorld(t, setup{nodes: 7, config: expecting(3), prepare: func(n *sim.Node) bool { return isLate || n.Index() < 3 }})
+	w.run(30 * time.Second)
+	newcomers := w.Nodes()[3:]
+	each(newcomers, (*sim.Node).Crash)
+	w.Split(newcomers)
+	isLate = true
+	each(newcomers, (*sim.Node).Start)
+	w.run(2 * time.Minute)
+	w.wantFinding(w.Node("n5"), findingForming, "n0, n1, n2")
+	w.Heal()
+	w.wantVoters(5)
+}
+
 // The assumption about Expect is broken here, so the world must not watch the locks.
 func TestTwoGroupsThatMeetSayHowToEndOne(t *testing.T) {
 	testenv.Slow(t)

@@ -57,7 +57,8 @@ type quorumHost interface {
 	SeekSeedsOften(ids []string)
 	// NoteClusterFound says that the quorum works, so the view waits for no further saved members.
 	NoteClusterFound()
-	// LackingState returns those of some members whose state has not arrived in full. Any of them may belong to a quorum.
+	// LackingState returns those of some members whose state has not arrived in full, and those that only the node's previous process
+	// knew. Any of them may belong to a quorum.
 	LackingState(ids []string) []string
 }
 
