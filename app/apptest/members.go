@@ -17,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -46,7 +47,7 @@ type process struct {
 // testing/synctest, so time.Sleep lets virtual time pass. A run cannot be repeated exactly, and has no faults of the network.
 func Run(t *testing.T, members int, start func(*app.App) (http.Handler, error), test func(*testing.T, *Members)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
 		network, err := memory.NewNetwork(memory.NetworkConfig{})
 		if err != nil {
 			t.Fatal(err)

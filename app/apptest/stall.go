@@ -31,7 +31,8 @@ func watchForStalls(ctx context.Context) {
 		}
 		next := map[string]int{}
 		for _, stack := range waitingFunctions() {
-			if next[stack] = samples[stack] + 1; next[stack] == stallSamples {
+			next[stack] = samples[stack] + 1
+			if next[stack] == stallSamples {
 				panic("apptest: a function of the service waits for a channel, a timer or a lock, which stops the simulation: " +
 					"use App.WaitSignal, or test the service with apptest.Run, which allows ordinary Go\n\n" + stack)
 			}

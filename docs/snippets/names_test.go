@@ -96,7 +96,7 @@ func startPairs(t *testing.T, seed uint64) (*site, map[*sim.Node]directory) {
 }
 
 // Three members race for each of many names, and one crashes in the middle.
-func TestNameHasOneUserAndIsNeverStuck(t *testing.T) {
+func TestSimulatedNameHasOneUserAndIsNeverStuck(t *testing.T) {
 	testenv.Slow(t)
 	const names = 60
 	s, directories := startPairs(t, testenv.Seed(1))
@@ -135,7 +135,7 @@ func TestNameHasOneUserAndIsNeverStuck(t *testing.T) {
 	}
 }
 
-func TestIndexSkipsStaleKeys(t *testing.T) {
+func TestSimulatedIndexSkipsStaleKeys(t *testing.T) {
 	testenv.Slow(t)
 	s, pairs := startPairs(t, testenv.Seed(1))
 	ctx, n := context.Background(), s.Node("n0")

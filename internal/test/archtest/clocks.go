@@ -21,13 +21,14 @@ var clockUsers = []struct {
 	{"it tidies real files, and has no node", []string{"placement/sharded/diskstore/idle.go"}},
 	{"they serve the operators of a real node", []string{
 		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending",
-		"internal/node/typedstate", "internal/operate/typedmaps", "internal/operate/inventory",
+		"internal/node/typedstate", "internal/operate/inventory",
 		"app/service.go",
 	}},
 	{"they are programs", []string{"cmd/hearsay/...", "examples/...", "internal/agent/...", "internal/tools/..."}},
 	{"they test real nodes and processes", []string{
-		"internal/test/...", "placement/sharded/shardedtest/history.go", "transport/transporttest",
+		"internal/test/...", "placement/sharded/shardedtest/history.go", "transport/transporttest", "app/apptest/members.go",
 	}},
+	{"it notices that virtual time stands still", []string{"app/apptest/stall.go"}},
 }
 
 // clockFunctions has the functions that read the real clock or wait for it, by package.

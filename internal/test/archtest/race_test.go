@@ -19,6 +19,7 @@ var withoutRaceDetector = map[string]string{
 	"placement/sharded":                  "nearly all its tests simulate; .ci/step selects the others by name",
 	"placement/sharded/shardedtest":      "it simulates, and the tests of diskstore run the same code in goroutines",
 	"quorum":                             "it simulates, and the tests of app and the agent run the same code in goroutines",
+	"app/apptest":                        "it simulates, and a test in docs/snippets runs its real members",
 	"sim":                                "its goroutines take turns",
 	"internal/sim/scenario":              "its goroutines run separate simulations",
 	"docs":                               "it only starts nodes with the settings of the manual",

@@ -110,7 +110,9 @@ func checkTest(m *Pass, p *Package, code testCode, test declaration) {
 		eachUse(d.file, d.node, true, func(name string, at ast.Node) { used[name] = m.at(d.file, at, "%s", name) })
 	}
 	kind := markedKind(test.file, function)
-	_, hasBubble := used["internal/test/testenv.Virtual"]
+	_, isVirtual := used["internal/test/testenv.Virtual"]
+	_, runsMembers := used["app/apptest.Run"]
+	hasBubble := isVirtual || runsMembers
 	if use, ok := used["testing/synctest.Test"]; ok { // as in an example for users, who lack package testenv
 		hasBubble = true
 		if _, ok := used["runtime.GOMAXPROCS"]; !ok {
