@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109020523-ca4f33bc20a5
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109032724-89e0b163e589
 	google.golang.org/grpc v1.86.0
 )
 
