@@ -102,7 +102,7 @@ func (r *restore) await(cause string) (isNew bool) {
 	r.node.Report(findingRestore, hearsay.Report{Findings: []hearsay.Finding{{
 		Kind: findingRestore, Subject: diagnosis.Subject{Type: diagnosis.OfCluster},
 		Problem: fmt.Sprintf("the service is closed until its restore has finished: %.400s", cause),
-		Remedy:  "wait while a member writes the keys; otherwise remove the cause, and keep -restore on all members",
+		Remedy:  "unless a member is writing the keys, remove that cause, and keep -restore on all members",
 	}}})
 	before := r.awaited.Swap(&cause)
 	return before == nil || *before != cause
@@ -204,7 +204,7 @@ func (r *restore) attempt(ctx context.Context) error {
 func (r *restore) withFile(use func(io.Reader) error) error {
 	file, err := r.open()
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("no member that has the file has begun: %w", err)
+		return fmt.Errorf("this member lacks the file, and no other has begun: %w", err)
 	} else if err != nil {
 		return refusal{err}
 	}

@@ -33,7 +33,7 @@ type BackupRequest struct {
 // nothing before it has found the maps.
 func (s *Service) Backup(ctx context.Context, w io.Writer, request BackupRequest, state fieldstore.Gatherer) (err error) {
 	if s.isRestoring(ctx) {
-		return errors.New("the cluster has not finished its restore, so it has only a part of its data: run hearsay doctor")
+		return errors.New("the cluster has not finished its restore, so data would be missing: run hearsay doctor")
 	}
 	var names []string
 	var gather mapfeed.State
