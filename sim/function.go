@@ -102,7 +102,7 @@ func (n *Node) waiting(ctx context.Context) (*function, error) {
 	if f == nil || f.process.node != n {
 		return nil, fmt.Errorf("sim: %v: %w", n, errOutside)
 	}
-	if coroutine.IsOutside() { // this goroutine races with the simulator, so the run cannot even end
+	if f.IsOutside() { // this goroutine races with the simulator, so the run cannot even end
 		panic(fmt.Sprintf("sim: %v is used by an ordinary goroutine, as of a go statement or a WaitGroup: use Node.Go, %s", n, ordinaryRemedy))
 	}
 	if _, isReal := ctx.Deadline(); isReal {

@@ -16,6 +16,8 @@ type Routine struct {
 	// yield returns to the caller of Resume. Its result is false after Kill.
 	yield    func(struct{}) bool
 	isKilled bool
+	// goroutines is their number at the last Resume.
+	goroutines int
 }
 
 // New returns a routine for a function, which begins with the first Resume.
@@ -41,6 +43,7 @@ type killed struct{}
 // the function is passed on, and so is runtime.Goexit, with which a failed test ends.
 func (r *Routine) Resume() (hasEnded bool) {
 	hasEnded = true
+	r.goroutines = runtime.NumGoroutine()
 	defer ignoreKill()
 	_, isWaiting := r.next()
 	return !isWaiting
@@ -67,8 +70,12 @@ func (r *Routine) Exit() {
 	runtime.Goexit()
 }
 
-// IsOutside reports whether the caller is certainly on an ordinary goroutine.
-func IsOutside() bool {
+// IsOutside reports whether the caller is certainly an ordinary goroutine, although the function has its turn. Reading the stack is
+// slow, so it notices only goroutines that have begun during the turn.
+func (r *Routine) IsOutside() bool {
+	if runtime.NumGoroutine() == r.goroutines {
+		return false
+	}
 	var callers [100]uintptr
 	depth := runtime.Callers(0, callers[:])
 	const belowTop = 2 // the last caller is always runtime.goexit
