@@ -198,7 +198,8 @@ func TestChildrenEndWithKilledAgent(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		testenv.NotApplicable(t, "only Linux ends a process group with the agent")
 	}
-	p := script(t, "cat; "+withChild+"wait")
+	// The output overfills its pipe, so the script waits until the agent reads, which it does once it has guarded the group.
+	p := script(t, "head -c 2000000 /dev/zero >&2; "+withChild+"wait")
 	started, ended := watch(t, p)
 	agent := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	agent.Env = append(os.Environ(), variable+"="+p.dir)
