@@ -54,7 +54,7 @@ func TestOpenNamesInvalidFileAndRemedy(t *testing.T) {
 		{"key is garbage", func(c *quic.Config) { c.KeyFile = garbage }, "KeyFile", "private key of the certificate", nil},
 		{"key of another node", func(c *quic.Config) { c.KeyFile = ca.config("other").KeyFile }, "KeyFile", "private key of the certificate", nil},
 		{"authority is garbage", func(c *quic.Config) { c.CAFile = garbage }, "CAFile", "contains no certificate", nil},
-		{"another authority", func(c *quic.Config) { c.CAFile = other.config("x").CAFile }, "CertFile", "CAFile", nil},
+		{"another authority", func(c *quic.Config) { c.CAFile = other.config("x").CAFile }, "CertFile", "that issued it to " + other.config("y").CAFile, nil},
 		{"another node", use(ca.config("b")), "CertFile", `node "b"`, nil},
 		{"another cluster", use(staging.config("a")), "CertFile", `another cluster: "staging"`, nil},
 		{"expired", use(dated(ca, "a1", -2*time.Hour, time.Hour)), "CertFile", "expired", nil},

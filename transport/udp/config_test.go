@@ -94,7 +94,7 @@ func TestOpenReportsEveryError(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"Listen", "insecure", "SendQueue", "Cluster"} {
+	for _, want := range []string{"Listen", "Insecure", "SendQueue", "Cluster"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error %q does not contain %q", err, want)
 		}
