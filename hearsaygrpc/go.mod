@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109032724-89e0b163e589
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109065208-156eaece86fb
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109032724-89e0b163e589
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109065208-156eaece86fb
 	hearsay.invalid/memberlist v0.5.4
 )
 
