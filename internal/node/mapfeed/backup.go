@@ -123,7 +123,9 @@ func (b *backup) run() error {
 			continue
 		}
 		began := b.node.Now()
-		if isCut, err := b.tryCut(); isCut || err != nil {
+		isCut, err := b.tryCut()
+		b.release()
+		if isCut || err != nil {
 			return err
 		}
 		sleep(b.ctx, b.node, min(pauseFactor*b.node.Now().Sub(began).Abs(), maxPause))
@@ -137,7 +139,6 @@ func (b *backup) hasListedAll() bool {
 
 // tryCut holds the writes, and reports whether it has found the instant.
 func (b *backup) tryCut() (isCut bool, err error) {
-	defer b.release()
 	found, err := b.round(mapsv1.HoldBegin)
 	for i := 0; i < roundsInHold && err == nil && !isCut; i++ {
 		wasCaughtUp := found != behind

@@ -179,7 +179,7 @@ func testLateQuestion(d *deployment) {
 func testUnseenState(d *deployment) {
 	d.begin(testenv.Hung)
 	address := d.freeAddress()
-	seed := d.startAgent("n4", d.today, d.today, "seeds="+d.ready[0].gossip, "udp.listen="+address, d.settings[0], d.settings[1])
+	seed := d.startAgent("n4", d.today, d.today, "seeds="+d.ready[0].gossip, d.network+".listen="+address, d.settings[0], d.settings[1])
 	seed.operate("wait", "-members", "4")
 	d.kill(oldIDs...)
 	testenv.Eventually(d.t, "the death of the old members", func() bool {
