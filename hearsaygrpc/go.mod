@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109065208-156eaece86fb
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109094943-532497462bda
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109065208-156eaece86fb
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109094943-532497462bda
 	hearsay.invalid/memberlist v0.5.4
 )
 
