@@ -155,8 +155,10 @@ func (c *Cluster) continueFunction(f *function) {
 func (c *Cluster) endFunctions() {
 	for i := 0; i < len(c.functions); i++ { // a deferred function can start others
 		if f := c.functions[i]; f != c.running && !f.hasEnded && (f.process.hasCrashed || c.runErr != nil) {
-			f.hasEnded = true
+			outer := c.killed
+			f.hasEnded, c.killed = true, f
 			f.Kill()
+			c.killed = outer
 		}
 	}
 }

@@ -149,6 +149,21 @@ func TestWaitsNeedFunctionOfTheirNode(t *testing.T) {
 	}
 }
 
+func TestDeferredWaitOfACrashedProcessFailsOnlyItself(t *testing.T) {
+	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	n := c.Node("n0")
+	var err error
+	n.Go(func() {
+		defer func() { err = n.WaitSignal(t.Context(), nil) }()
+		_ = n.WaitSignal(t.Context(), nil)
+	})
+	c.At(time.Second, n.Crash)
+	run(t, c, time.Minute)
+	if err == nil {
+		t.Error("the deferred wait has not failed")
+	}
+}
+
 func TestOrdinaryGoIsNamed(t *testing.T) {
 	c := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
 	n, cause := c.Node("n0"), make(chan any)

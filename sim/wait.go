@@ -79,11 +79,14 @@ func (p *process) WaitSignal(ctx context.Context, signal <-chan struct{}) error 
 	return p.node.WaitSignal(ctx, signal)
 }
 
-// awaitInLoop is Await for iterators, which cannot return an error. It ends the run if the caller cannot wait.
+// awaitInLoop is Await for iterators, which cannot return an error. It ends the run if the caller cannot wait, unless a crash is
+// the reason.
 func (n *Node) awaitInLoop(ctx context.Context, condition func() bool) error {
 	f, err := n.waiting(ctx)
 	if err != nil {
-		n.cluster.end(err)
+		if n.cluster.killed == nil {
+			n.cluster.end(err)
+		}
 		return err
 	}
 	return f.await(ctx, condition)
