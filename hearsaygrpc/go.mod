@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109094943-532497462bda
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109113421-e99b00d14675
 	google.golang.org/grpc v1.86.0
 )
 
