@@ -54,7 +54,8 @@ func (c *cluster) insistOn(id string, kind shardedtest.Kind, key, value string) 
 
 var bulkyValue = strings.Repeat("x", 100_000)
 
-// forBulkyKeys runs an operation for a number of keys, many at once, and returns how many were refused.
+// forBulkyKeys runs an operation for a number of keys, many at once, and returns how many were refused. It keeps the cores busy, so
+// its tests do not run in parallel.
 func (c *cluster) forBulkyKeys(keys int, kind shardedtest.Kind) int64 {
 	var next, refused atomic.Int64
 	var clients sync.WaitGroup
@@ -84,7 +85,6 @@ func (c *cluster) awaitFinding(id, text string) {
 
 func TestMapThatFillsEqualVolumesGoesOn(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	testenv.OnSmallDisk(t, diskBytes, func(string) {
 		c := newClusterOnVolumes(t, 24, 24, 24)
 		c.start(c.ids...)
@@ -108,7 +108,6 @@ func TestMapThatFillsEqualVolumesGoesOn(t *testing.T) {
 
 func TestSmallVolumeDoesNotStopAMap(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	testenv.OnSmallDisk(t, diskBytes, func(string) {
 		c := newClusterOnVolumes(t, 24, 200, 200)
 		c.start(c.ids...)
