@@ -74,7 +74,7 @@ func TestRefusalKeepsTheBaseline(t *testing.T) {
 }
 
 func TestNothingIsWrittenUntilAccepted(t *testing.T) {
-	guide := strings.Fields(string(manual.ReadFile(t, "docs/guides/schema-changes.md")))
+	guide := strings.Fields(string(manual.ReadFile(t, "docs/guides/schemas.md")))
 	enterProject(t)
 	before := read(t, descriptorFile)
 	edit(t, controlFile, "int32", "string")

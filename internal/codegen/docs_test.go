@@ -18,7 +18,7 @@ import (
 // schemaPages returns the text of the pages about schemas, starting with the schema reference.
 func schemaPages(t *testing.T) (text []byte) {
 	t.Helper()
-	for _, page := range []string{"reference/schema.md", "guides/cluster-state.md", "guides/code-generation.md"} {
+	for _, page := range []string{"reference/schema.md", "guides/cluster-state.md", "guides/schemas.md"} {
 		text = append(text, manual.ReadFile(t, "docs/"+page)...)
 	}
 	return text
