@@ -24,9 +24,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
 )
 
-// The shell blocks of the page about revocation.
+// The shell blocks of the page about keys, after the one that installs a file.
 const (
-	blockPrepare = iota
+	blockIssue = iota + 1
+	blockPrepare
 	blockRevoke
 	blockForget
 	blockOpenSSL
@@ -41,10 +42,10 @@ type revocationWard struct {
 }
 
 func newRevocationWard(w *ward, network string) *revocationWard {
-	r := &revocationWard{w, manual.ReadPage(w.T, "docs/operate/revocation.md"), network, map[int]*running{}}
+	r := &revocationWard{w, manual.ReadPage(w.T, "docs/operate/keys.md"), network, map[int]*running{}}
 	w.Chdir(w.TempDir())
 	w.host.Start = r.startNode
-	r.run("hearsay cert ca -cluster prod -dir certs\nhearsay cert node -cluster prod -dir certs -id n1 -id n2 -id n3")
+	r.run(r.block(blockIssue))
 	r.run(r.block(blockPrepare))
 	r.install(1, 2, 3)
 	r.restart(1, 2, 3)

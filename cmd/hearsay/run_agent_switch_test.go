@@ -8,7 +8,7 @@ import (
 )
 
 func TestPrintedSwitchOfAnAgentWithoutAFile(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/switch-transport.md")
+	page, err := os.ReadFile("../../docs/operate/networks.md")
 	tls := regexp.MustCompile(`(?m)^export (.*)`).FindSubmatch(page)
 	commands := regexp.MustCompile(`(?m)^hearsay ((?:cert|agent) [^#\n]*)`).FindAllSubmatch(page, -1)
 	if tls == nil || len(commands) != 5 {

@@ -1,31 +1,25 @@
 package config
 
 import (
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 )
 
-// docs/operate/switch-transport.md begins with a complete file. Each further example contains the
-// changed lines.
+// Each file that the manual shows for a switch of the transport is complete.
 func TestMigrationStepsAreValid(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/switch-transport.md")
+	const path = "docs/operate/networks.md"
+	_, text, _ := strings.Cut(manual.ReadFile(t, path), "## Switch the transport")
+	section, err := manual.Parse(path, text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := strings.Split(strings.ReplaceAll(string(page), "\r\n", "\n"), "```yaml\n")[1:]
-	complete, steps := "", ""
-	for i, block := range blocks {
-		block, _, _ = strings.Cut(block, "```")
-		file := block
-		if i == 0 {
-			complete = block
-		} else {
-			file = merge(complete, block)
-		}
-		s, err := Parse("hearsay.yaml", []byte(file), nil, nil)
+	steps := ""
+	for i, block := range section.BlocksIn("yaml") {
+		s, err := Parse("hearsay.yaml", []byte(block.Code), nil, nil)
 		if err != nil {
-			t.Errorf("step %d:\n%s\n%v", i, file, err)
+			t.Errorf("step %d:\n%s\n%v", i, block.Code, err)
 			continue
 		}
 		if _, err := s.Config(); err != nil {
@@ -36,19 +30,4 @@ func TestMigrationStepsAreValid(t *testing.T) {
 	if want := "udp udp+tcp tcp+udp tcp quic+udp "; steps != want {
 		t.Errorf("the steps are %q, want %q", steps, want)
 	}
-}
-
-// merge replaces top-level settings of a file, or adds them.
-func merge(file, lines string) string {
-	for line := range strings.Lines(lines) {
-		key, _, _ := strings.Cut(line, ":")
-		var kept []string
-		for old := range strings.Lines(file) {
-			if !strings.HasPrefix(old, key+":") {
-				kept = append(kept, old)
-			}
-		}
-		file = line + strings.Join(kept, "")
-	}
-	return file
 }

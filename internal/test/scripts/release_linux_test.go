@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
@@ -22,7 +23,8 @@ esac
 func TestFilesOfAPreRelease(t *testing.T) {
 	testenv.Long(t)
 	c := newCheckout(t)
-	installed := regexp.MustCompile(`deploy/[\w/]+\.\w+`).FindAllString(manual.ReadFile(t, "docs/operate/systemd.md"), -1)
+	aboutAgent, _, _ := strings.Cut(manual.ReadFile(t, "docs/operate/systemd.md"), "## Run your own service")
+	installed := regexp.MustCompile(`deploy/[\w/]+\.\w+`).FindAllString(aboutAgent, -1)
 	for _, name := range append(installed, ".ci/release", ".ci/package", "deploy/package/nfpm.yaml", "LICENSE") {
 		c.write(name, manual.ReadFile(t, name))
 	}

@@ -14,10 +14,10 @@ import (
 func recipeOfPair(t *testing.T) (recipe, map[string]string) {
 	t.Helper()
 	blockAfter := func(text string) string {
-		return documented(t, "docs/operate/two-hosts.md", text+"(?s:.*?)```sh\n(?s:(.*?))\n```")
+		return documented(t, "docs/operate/production.md", text+"(?s:.*?)```sh\n(?s:(.*?))\n```")
 	}
 	r := recipeOfQuickStart(t, "udp")
-	r.startFirst = strings.ReplaceAll(blockAfter("the same command"), "HOST", "n")
+	r.startFirst = strings.ReplaceAll(blockAfter("the same command on both hosts"), "HOST", "n")
 	r.startOther = r.startFirst
 	return r, map[string]string{
 		"failover": blockAfter("as `failover`"), "alert": blockAfter("as `alert`"),

@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// The cluster changes its transport in three rolling restarts, as docs/operate/switch-transport.md describes.
+// The cluster changes its transport in three rolling restarts, as docs/operate/networks.md describes.
 // No member becomes suspect, and the replicated state is kept.
 func TestClusterMovesFromUDPToQUIC(t *testing.T) {
 	testenv.Long(t)
@@ -35,7 +35,7 @@ func TestClusterMovesFromUDPToQUIC(t *testing.T) {
 	}
 }
 
-// A plaintext cluster begins to encrypt in three rolling restarts, as docs/operate/switch-transport.md
+// A plaintext cluster begins to encrypt in three rolling restarts, as docs/operate/networks.md
 // describes.
 func TestClusterMovesFromPlaintextToEncryptedUDP(t *testing.T) {
 	testenv.Long(t)

@@ -39,7 +39,7 @@ func TestPackage(t *testing.T) {
 		if all = append(all, m); n == 1 { // without the package
 			_, rest, _ := strings.Cut(install, "\n")
 			m.do("dpkg --extract *.deb files; cp files/usr/bin/hearsay /usr/local/bin; cp -r deploy/config /usr/share/hearsay")
-			install = block(manual, "useradd") + rest
+			install = block(manual, `useradd [^\n]* hearsay\n`) + rest
 		}
 		m.do(install)
 	}
@@ -105,14 +105,14 @@ sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict`)
 	first.await("hearsay members | grep '2 live'")
 }
 
-// The commands of docs/operate/systemd-app.md work with deploy/app.service.
+// The commands of docs/operate/systemd.md for a service work with deploy/app.service.
 func TestPackageOfAService(t *testing.T) {
 	testenv.Long(t)
 	if *debianRoot == "" || *debFile == "" {
 		testenv.Unavailable(t, "run .ci/step package-test")
 	}
 	block := func(first string) string {
-		return documented(t, "docs/operate/systemd-app.md", "(?s)```sh\n("+first+".*?)```")
+		return documented(t, "docs/operate/systemd.md", "(?s)```sh\n("+first+".*?)```")
 	}
 	h := newLab(t, 1, lan4).hosts[0]
 	if err := buildService(); err != nil {
@@ -123,7 +123,7 @@ func TestPackageOfAService(t *testing.T) {
 	h.must("cp", filepath.Join(programs, "hearsay"), filepath.Join(programs, "service"), h.dir)
 	m := bootDebian(h)
 	m.do("cp hearsay /usr/local/bin; cp service /usr/local/bin/shortener; cp deploy/app.service .")
-	m.do(block("useradd"))
+	m.do(block(`useradd [^\n]* shortener\n`))
 	m.await(`hearsay map put notes a '"kept"'; sudo hearsay doctor`)
 
 	restart := block("sudo -u")
@@ -135,7 +135,7 @@ func TestPackageOfAService(t *testing.T) {
 
 	m.do("systemctl stop shortener; [ $(systemctl show -P Result shortener) = success ]")
 	m.do(block("sed") + "systemctl daemon-reload; systemctl start shortener; [ ! -e /run/hearsay ]")
-	m.await(documented(t, "docs/operate/systemd-app.md", "`(sudo hearsay doctor -admin .*?)`"))
+	m.await(documented(t, "docs/operate/systemd.md", "`(sudo hearsay doctor -admin .*?)`"))
 
 	// Without its two lines, the unit hides the socket.
 	m.do("sed -i '/^RuntimeDirectory=/d; /^Environment=/d' /etc/systemd/system/shortener.service")

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -158,11 +158,15 @@ func TestServicesFallBack(t *testing.T) {
 	}
 }
 
-// filesOfMoveToTCP returns the configuration files in docs/operate/switch-transport.md: the first one, and one for each step.
+// filesOfMoveToTCP returns the configuration files in docs/operate/networks.md: the first one, and one for each step.
 func filesOfMoveToTCP(t *testing.T) (files []string) {
-	section := documented(t, "docs/operate/switch-transport.md", "(?s)## From UDP to TCP\n(.*?)\n## ")
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		files = append(files, block[1])
+	const path = "docs/operate/networks.md"
+	section, err := manual.Parse(path, documented(t, path, "(?s)## Switch the transport\n(.*?)\nTo move back"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range section.BlocksIn("yaml") {
+		files = append(files, block.Code)
 	}
 	if len(files) != 4 {
 		t.Fatalf("the move to TCP has %d files, want 4", len(files))
