@@ -359,7 +359,7 @@ func TestGrownClusterRollsOutBehindALoadBalancer(t *testing.T) {
 	})
 }
 
-// The steps are those of "Scale down" in docs/operate/quorum.md.
+// The steps are those of "Shrink the cluster" in docs/operate/maintenance.md.
 func TestClusterShrinksToOneMember(t *testing.T) {
 	testenv.Slow(t)
 	inEmptyDirectory(t, func(t *testing.T) {

@@ -118,17 +118,16 @@ func TestKVImportExitCodesSayWhetherKeysWereWritten(t *testing.T) {
 	})
 }
 
-// runRestoreRecipe runs the commands in a page's section about a deleted key, and compares their output with the page.
-func runRestoreRecipe(t *testing.T, h host, page, address string) {
+// runRestoreRecipe runs the block of one command in a page's section about a deleted key, and compares its output with the page.
+func runRestoreRecipe(t *testing.T, h host, page, name, address string) {
 	t.Helper()
 	_, section, _ := strings.Cut(strings.ReplaceAll(page, "\r", ""), "## Restore a deleted key")
-	_, block, _ := strings.Cut(section, "```console\n")
-	block, _, _ = strings.Cut(block, "```")
-	steps := strings.Split(block, "$ hearsay ")[1:]
-	if len(steps) == 0 {
-		t.Fatal("the page has no recipe")
+	start := strings.Index(section, "$ hearsay "+name+" ")
+	if start < 0 {
+		t.Fatalf("the page has no recipe with hearsay %s", name)
 	}
-	for _, step := range steps {
+	block, _, _ := strings.Cut(section[start:], "```")
+	for _, step := range strings.Split(block, "$ hearsay ")[1:] {
 		command, want, _ := strings.Cut(step, "\n")
 		got := h.mustRun(t, append(strings.Fields(command), "-admin", address)...)
 		if strings.TrimSpace(got) != strings.TrimSpace(want) {
@@ -147,7 +146,7 @@ func TestKVImportOfOneKey(t *testing.T) {
 		saveInput(t, "backup.ndjson", h.kv(t, a, "export", "-backup"))
 		h.kv(t, a, "remove", "flags/a")
 		h.kv(t, a, "set", "flags/all", "new")
-		runRestoreRecipe(t, h, page, a.address)
+		runRestoreRecipe(t, h, page, "kv", a.address)
 		requireAll(t, h.kv(t, a, "import", "backup.ndjson", "-key", "flags/a", "-replace", "-type", kvMessage), "1 unchanged, 0 removed")
 		h.requireFailure(t, exitFailure, `no key "flags/"`, "kv", "import", "backup.ndjson", "-key", "flags/", "-admin", a.address)
 		h.requireFailure(t, exitUsage, "-key is empty", "kv", "import", "backup.ndjson", "-key=", "-admin", a.address)

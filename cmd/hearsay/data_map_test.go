@@ -320,7 +320,7 @@ func TestMembersAnswerMapsByTheirOwnNames(t *testing.T) {
 }
 
 func TestMapImportOfOneKey(t *testing.T) {
-	page := manual.ReadFile(t, "docs/operate/maps.md")
+	page := manual.ReadFile(t, "docs/operate/backup.md")
 	t.Chdir(t.TempDir())
 	withMapRig(t, func(r mapRig) {
 		for _, key := range []string{"docs", "docs2", "\xff"} {
@@ -328,7 +328,7 @@ func TestMapImportOfOneKey(t *testing.T) {
 		}
 		saveInput(r.T, "links.ndjson", r.want("export links", exitDone))
 		r.want("delete links docs docs2 \xff", exitDone)
-		runRestoreRecipe(r.T, r.h, page, r.address)
+		runRestoreRecipe(r.T, r.h, page, "map", r.address)
 		r.want("import links links.ndjson -key /w== -base64", exitDone, "1 written")
 		r.wantEncoded("\xff", "\x0a\x18https://example.com/docs")
 		r.want("import links links.ndjson -key doc", exitFailure, `no key "doc"`)

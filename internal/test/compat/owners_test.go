@@ -13,7 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// This file follows "From the gossip lease" in docs/operate/upgrade.md with agents.
+// This file follows "Switch from the gossip lease" in CHANGELOG.md with agents.
 
 // ownedKeys is the number of keys for which the tests ask.
 const ownedKeys = 20

@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// This file follows "From the gossip lease" in docs/operate/upgrade.md with testdata/notes. Its stage "none" runs no quorum. The others
+// This file follows "Switch from the gossip lease" in CHANGELOG.md with testdata/notes. Its stage "none" runs no quorum. The others
 // are those of the three restarts.
 
 // startAtStage starts a release with three copies of each key, and writes all keys.
