@@ -151,9 +151,8 @@ run-actors: ## run virtual actors of protoactor-go in three processes, with HTTP
 sim-page: ## build the simulator for browsers in dist/simulator
 	@.ci/sim-page
 
-reference-docs: ## write the references of settings, commands and metrics in docs/reference
+reference-docs: ## write the references of settings and metrics in docs/reference
 	$(GO) test $(BUILDFLAGS) ./internal/config -run '^TestDocumentationEqualsTable$$' -update
-	$(GO) test $(BUILDFLAGS) ./cmd/hearsay -run '^TestCommandReference' -update
 	$(GO) test $(BUILDFLAGS) ./status -run '^TestMetricsReferenceIsCurrent$$' -update
 
 clean: ## remove the files that other targets create, except the results in .soak and .extended

@@ -7,11 +7,11 @@ import (
 )
 
 func TestEveryAlertIsExplained(t *testing.T) {
-	pages := read(t, "operate/alerts.md") + read(t, "reference/findings.md")
+	page := read(t, "reference/findings.md")
 	for _, alert := range strings.Split(read(t, "../deploy/prometheus-rules.yaml"), "- alert: ")[1:] {
 		name := strings.Fields(alert)[0]
-		if !strings.Contains(alert, "docs/operate/alerts.md") || !regexp.MustCompile("(?m)^[|].*`"+name+"`").MatchString(pages) {
-			t.Errorf("%s needs a runbook_url and a row in operate/alerts.md or reference/findings.md", name)
+		if !strings.Contains(alert, "docs/reference/findings.md") || !regexp.MustCompile("(?m)^[|].*`"+name+"`").MatchString(page) {
+			t.Errorf("%s needs a runbook_url and a row in reference/findings.md", name)
 		}
 	}
 }

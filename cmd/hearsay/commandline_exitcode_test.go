@@ -56,8 +56,8 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		}
 		return string(content)
 	}
-	_, documented, _ := strings.Cut(read("docs/reference/exit-codes.md"), "## Agent")
-	documented, _, _ = strings.Cut(documented, "\n## ")
+	_, documented, _ := strings.Cut(read("docs/reference/commands.md"), "### The agent")
+	documented, _, _ = strings.Cut(documented, "\n#")
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \| (.+?) \| (.*)\|$`).FindAllStringSubmatch(documented, -1)
 	var described, final []string
 	for _, row := range rows {
@@ -73,7 +73,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		helped = append(helped, strings.Join(strings.Fields(line), " "))
 	}
 	if len(described) != 5 || !slices.Equal(described, helped) {
-		t.Errorf("the help has\n%q\nand docs/reference/exit-codes.md\n%q", helped, described)
+		t.Errorf("the help has\n%q\nand docs/reference/commands.md\n%q", helped, described)
 	}
 
 	unit := read("deploy/hearsay.service")
@@ -85,7 +85,7 @@ func TestUnitHelpAndDocumentationHaveTheSameExitCodes(t *testing.T) {
 		t.Fatal("hearsay.service has no start limit")
 	}
 	if want := "up to " + burst[2] + " times in " + burst[1] + " minutes"; !strings.Contains(documented, want) {
-		t.Errorf("docs/reference/exit-codes.md has no %q", want)
+		t.Errorf("docs/reference/commands.md has no %q", want)
 	}
 	if want := burst[2] + " starts within " + burst[1] + " minutes"; !strings.Contains(strings.Join(strings.Fields(read("docs/operate/systemd.md")), " "), want) {
 		t.Errorf("docs/operate/systemd.md has no %q", want)

@@ -43,62 +43,95 @@ func TestDocumentationNamesEverySettingOnce(t *testing.T) {
 	}
 }
 
-// sharedSection is the part of the page with the settings that several transports have.
-const sharedSection = "shared"
+func TestCommonAndRareSettingsExist(t *testing.T) {
+	for _, name := range slices.Concat(commonSettings, rareSettings) {
+		if !slices.ContainsFunc(agentTable(), func(row Setting) bool { return isNamed(row, name) }) {
+			t.Errorf("there is no setting %s", name)
+		}
+	}
+}
 
-// introductions are the texts before the settings of each section.
-var introductions = map[string]string{
-	"": `# Configuration reference
+// commonSettings open the page, in this order.
+var commonSettings = strings.Fields(`cluster node_id seeds data_dir listen advertise transport udp.key_file
+	tls.cert_file tls.key_file tls.ca_file agent.quorum.expect agent.metrics`)
+
+// rareSettings end the page. A name stands for the setting of that name in any section, or for a whole section.
+var rareSettings = strings.Fields(`tick_interval gossip_interval topology_interval seed_interval tombstone_retention quick_return
+	state_file reload_interval inbox_slots max_connections dial_timeout idle_timeout senders unknown_source_rate max_datagram_bytes
+	receive_max_bytes send_queue read_buffer_bytes write_buffer_bytes handshake_rate max_envelope_bytes queue_envelopes queue_bytes
+	queue_expiry stream_bytes stream_timeout max_dials_in_flight backoff_min backoff_max memory
+	kv_file changes_file quorum.dir max_streams program_grace publisher keep_node_id`)
+
+func isNamed(row Setting, name string) bool {
+	return row.key == name || row.key == row.section()+"."+name || row.section() == name
+}
+
+const pageIntroduction = `# Settings
 
 <!-- Generated from the tables in internal/config and internal/agent/settings by "make reference-docs". Do not edit. -->
 
-This page lists every setting of a node. Only QUIC and TCP have required settings; a UDP node can start without any.
-[Configure a node](../guides/configuration.md) explains how to supply settings, and
-[Configuration syntax](configuration-syntax.md) how to write their values. An *envelope* is the message that a transport
-carries from one node to another.
+Most clusters need only the first table. [Configure a node](../guides/configuration.md) explains where settings go, and how to write
+their values.
+`
 
-## Node
-`,
-	"agent": `
-## Agent
+// The parts of the page.
+const (
+	commonPart = "\n## Common settings\n"
+	nodePart   = "\n## Node\n"
 
-The agent reads this section, and [package app](../guides/app.md#configure-it) reads the settings of the parts that it runs.
-Any other Go program rejects a file that contains it, and warns about its environment variables.
-A row such as ` + "`" + `agent.checks[].interval` + "`" + ` describes a field of a [list entry](configuration-syntax.md#lists-of-entries).
-`,
-	sharedSection: "\n## Settings of several transports\n\nEach name applies to its own transport, except that [TCP](#tcp) inherits some.\n",
-	"udp":         "\n## UDP\n",
-	"quic":        "\n## QUIC\n",
-	"tls": "\n## TLS\n\nThese settings serve QUIC and TCP, whose sections override them one by one. UDP ignores them, and encrypts\n" +
-		"with `udp.key_file`. TCP needs none of them with `tcp.insecure`.\n",
-	"tcp": "\n## TCP\n\nA setting that the `tcp` section lacks is inherited from `listen` or [`tls`](#tls), or else\n" +
-		"from the `quic` section, even if the node does not use QUIC. Failing that,\n" +
-		"`listen`, `advertise`, `allow` and `deny` are inherited from `udp`. `advertise` is inherited only from a section that\n" +
-		"is bound by the same setting, and TLS settings are not inherited with `insecure`. Defaults apply last.\n",
-	"memory": "\n## Memory\n\nThe memory transport simulates a network inside one process, for tests and demos.\n",
-}
+	transportsPart = "\n## Transports\n\n" +
+		"A setting in the section `udp`, `quic` or `tcp` overrides `listen` or `tls` for that transport. UDP ignores `tls`.\n" +
+		"If TCP finds a setting in none of these places, it takes it from `quic`. Failing that, it takes its addresses, `allow` and\n" +
+		"`deny` from `udp`.\n"
+
+	agentPart = "\n## Agent\n\n" +
+		"The agent reads this section, and [package `app`](../guides/app.md) reads the settings of the parts that it runs.\n" +
+		"Other Go programs reject it. A name with `[]` is a field of each entry of a list.\n"
+
+	rarePart = "\n## Settings that you should not need\n\n" +
+		"Leave these alone unless a message from hearsay or a page of this manual names one. An *envelope* is one message between two nodes.\n" +
+		"The `memory` transport simulates a network inside one process, for tests.\n"
+)
 
 // document returns the documentation of the table.
 func document(rows []Setting) string {
-	tables := map[string]string{} // the rows of each section
-	for _, group := range groupShared(rows) {
-		tables[sectionOfGroup(group)] += documentRow("", group...)
+	groups := groupShared(rows)
+	slices.SortStableFunc(groups, func(a, b []Setting) int {
+		return slices.Index(commonSettings, a[0].key) - slices.Index(commonSettings, b[0].key)
+	})
+	tables := map[string]string{} // the rows of each part
+	for _, group := range groups {
+		part := partOf(group[0])
+		tables[part] += documentRow("", group...)
 		for _, field := range group[0].fields {
-			tables[sectionOfGroup(group)] += documentRow(group[0].key+"[].", field)
+			tables[part] += documentRow(group[0].key+"[].", field)
 		}
 	}
-	var b strings.Builder
-	for _, section := range []string{"", "tls", sharedSection, "udp", "quic", "tcp", "memory", "agent"} {
-		b.WriteString(introductions[section] + "\n| Setting | Values | Default | Description |\n|---|---|---|---|\n")
-		b.WriteString(tables[section])
+	page := pageIntroduction
+	for _, part := range []string{commonPart, nodePart, transportsPart, agentPart, rarePart} {
+		page += part + "\n| Setting | Default | Description |\n|---|---|---|\n" + tables[part]
 	}
-	return b.String()
+	return page
+}
+
+func partOf(row Setting) string {
+	switch {
+	case slices.Contains(commonSettings, row.key):
+		return commonPart
+	case slices.ContainsFunc(rareSettings, func(name string) bool { return isNamed(row, name) }):
+		return rarePart
+	case row.section() == "":
+		return nodePart
+	case row.section() == agentSection:
+		return agentPart
+	}
+	return transportsPart
 }
 
 // groupShared groups the settings that have the same name and meaning in several sections. Any other setting is a group of one.
 func groupShared(rows []Setting) (groups [][]Setting) {
 	meaning := func(row Setting) [3]string {
-		return [3]string{strings.TrimPrefix(row.key, row.section()), documentValues(row), row.description}
+		return [3]string{strings.TrimPrefix(row.key, row.section()), row.typeName + row.min + row.max, row.description}
 	}
 	for _, row := range rows {
 		i := slices.IndexFunc(groups, func(group []Setting) bool { return meaning(group[0]) == meaning(row) })
@@ -114,13 +147,6 @@ func groupShared(rows []Setting) (groups [][]Setting) {
 	return groups
 }
 
-func sectionOfGroup(group []Setting) string {
-	if len(group) == 1 || group[0].section() == "tls" {
-		return group[0].section()
-	}
-	return sharedSection
-}
-
 // documentRow returns one row for a group of settings, with the prefix before each key.
 func documentRow(prefix string, group ...Setting) string {
 	first := group[0]
@@ -134,14 +160,13 @@ func documentRow(prefix string, group ...Setting) string {
 		}
 	}
 	description := strings.Join(strings.Fields(first.description), " ")
-	return fmt.Sprintf("| %s | %s | %s | %s |\n", strings.Join(keys, ", "), documentValues(first), defaults, description)
-}
-
-func documentValues(row Setting) string {
-	if row.min == "" {
-		return row.typeName
+	switch { // other types are plain from the default and the description
+	case first.min != "" && first.typeName != "text":
+		description += " Range: " + first.min + " to " + first.max + "."
+	case strings.Contains(first.typeName, ", "), first.isList && first.fields == nil && !first.hasNames:
+		description += " Values: " + first.typeName + "."
 	}
-	return fmt.Sprintf("%s, %s to %s", row.typeName, row.min, row.max)
+	return fmt.Sprintf("| %s | %s | %s |\n", strings.Join(keys, ", "), defaults, description)
 }
 
 func documentDefault(row Setting) string {

@@ -33,17 +33,14 @@ func nodeSettings(s *Settings) []Setting {
 		Boolean("observer", &s.Node.Observer,
 			"Runs the node as an observer, which receives all updates but is invisible to members. Requires `seeds`."),
 		Boolean("takeover", &s.Node.Takeover,
-			"Replaces a running process that has the same [node ID](../operate/node-ids.md). By default, the node does not join "+
-				"if such a process responds at another address."),
+			"Replaces a running process that has the same node ID. Otherwise the node does not join while that process responds."),
 		Choice("transport", transportNames, &s.Transport,
-			"Transport to use, configured by `listen`, [`tls`](#tls) and the section of its name. Sections for unused transports are "+
-				"validated but have no effect, except for the settings that [TCP](#tcp) inherits.").WithValue("udp"),
+			"The [transport](../operate/networks.md) that carries all traffic between members.").WithValue("udp"),
 		Choices("additional_transports", additionalTransportNames, &s.AdditionalTransports,
-			"Extra transports to listen on as a fallback or while [switching transports](../operate/switch-transport.md), each configured by its "+
-				"own section. They are used to reach members that do not listen or respond on `transport`."),
+			"Extra transports, for members that do not respond on `transport`. They serve as a fallback, or while you "+
+				"[switch transports](../operate/networks.md#switch-the-transport)."),
 		listen("listen", &s.listen,
-			"Address to bind, for each transport whose section has none. Use `:7946` for all IPv4 and IPv6 addresses, or `0.0.0.0:7946` "+
-				"for IPv4 only. The node can reach only peers in the address families it listens on. Port 0 picks a free port. "+
+			"Address to bind. With `0.0.0.0:7946`, the node reaches only IPv4 peers. Port 0 picks a free port. "+
 				"Agent flag: [`-listen`](../guides/configuration.md#override-the-address).").
 			WithDefault("`[::]:7946`, but 127.0.0.1:7946 for UDP without `udp.key_file` or `udp.insecure`"),
 		List("seeds", "list of host:port", parseSeed, &s.Node.Seeds,
@@ -56,20 +53,17 @@ func nodeSettings(s *Settings) []Setting {
 			"How often to resolve the names in `seeds` and reread `seeds_file`, with up to 50% jitter."),
 		Duration("start_alone_after", time.Second, bounds.MaxStartAloneAfter, 0,
 			&s.Node.StartAloneAfter,
-			"How long to wait for a seed, for saved members or in a stale view before [continuing alone](../operate/bootstrap.md#start-a-node-alone). "+
+			"How long to wait for seeds or missing members before continuing without them. "+
 				"The sides of a longer partition then run as separate clusters, which merge when it heals. It grants no lease.").WithDefault("none. The node keeps waiting"),
 		address("advertise", true, &s.Node.Advertise,
 			"Address that other nodes use to reach this node, if it differs from the bound address. Port 0 means the bound port.").
-			WithDefault("the bound address. With a wildcard address, the node detects a reachable one and tracks changes to it"),
+			WithDefault("the bound address. With a wildcard address, the node detects a reachable one"),
 		Directory("data_dir", &s.Node.DataDir,
-			"[Data directory](../operate/data-directory.md) for all files that the node and its libraries write, created if "+
-				"necessary. Each node needs its own. Settings for individual files take precedence. May contain `{node_id}`. Agent "+
-				"flag: `-data-dir`.").WithDefault("none"),
+			"Directory for all files that the node writes, created if necessary. Each node needs its own. "+
+				"May contain `{node_id}`. Agent flag: `-data-dir`.").WithDefault("none"),
 		File("state_file", &s.Node.StateFile,
-			"File that stores peer addresses and the node's generation, a number that distinguishes a restarted process from its"+
-				" predecessor. With it, nodes find each other without seeds after a full restart, and the generation increases even "+
-				"if no peer remembers it. It holds no member state. May contain `{node_id}`.").
-			WithDefault("`node.state` in `data_dir`, if that is set. Otherwise only the other members remember the generation"),
+			"File in which the node counts its restarts and saves the addresses of its peers. May contain `{node_id}`.").
+			WithDefault("`node.state` in `data_dir`, if that is set"),
 	}
 }
 
@@ -100,7 +94,7 @@ func protocolSettings(s *Settings) []Setting {
 	return []Setting{
 		Duration("tick_interval", bounds.MinTickInterval, bounds.MaxTickInterval, gossiper.DefaultTickInterval,
 			&s.Node.TickInterval,
-			"Maximum sleep of the idle event loop. Messages and timers wake it earlier, so this does not delay probes or gossip."),
+			"Maximum sleep of the idle event loop. It does not delay probes or gossip."),
 		Duration("probe_interval", bounds.MinProbeInterval, bounds.MaxProbeInterval, membership.DefaultProbeInterval,
 			&s.Node.ProbeInterval,
 			"Interval between failure-detection probes. The node probes one member per interval."),
@@ -109,17 +103,16 @@ func protocolSettings(s *Settings) []Setting {
 			"Interval between gossip rounds, and between deliveries of events. Must not exceed `probe_interval`.").WithDefault("a fifth of `probe_interval`"),
 		Duration("topology_interval", bounds.MinGossipInterval, bounds.MaxTopologyInterval, 0,
 			&s.Node.TopologyInterval,
-			"Minimum interval between `TopologyUpdated` events. Membership changes within it are combined into one event.").WithDefault("`gossip_interval`"),
+			"Minimum interval between `TopologyUpdated` events.").WithDefault("`gossip_interval`"),
 		Duration("pause_tolerance", bounds.MinProbeInterval, membership.MaxPauseIntervals*bounds.MaxProbeInterval, 0,
 			&s.Node.PauseTolerance,
-			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. A "+
+			"How long a suspected member may stay silent before it is declared dead. A "+
 				"member that was slow recently gets three times as long. Must be 1 to 100 times `probe_interval`.").WithDefault("3 times `probe_interval`"),
 		Duration("reap_after", bounds.MinReapAfter, bounds.MaxReapAfter, 0,
 			&s.Node.ReapAfter,
-			"How long this node lists a dead member before it [reaps](../operate/maintenance.md#reap-dead-members-automatically) "+
-				"it. Safe during partitions.").WithDefault("none. Dead members are listed until they expire"),
+			"How long this node goes on listing a dead member. It is safe to use during partitions.").WithDefault("none. Dead members are listed until they expire"),
 		Boolean("quick_return", &s.Node.QuickReturn,
-			"Rejoins immediately after being declared dead. By default a node with a flapping or very lossy link [stays "+
-				"out](../operate/troubleshoot-network.md), so that work does not move back and forth."),
+			"Rejoins immediately after being declared dead, even over a "+
+				"[flapping link](../operate/troubleshooting.md#a-running-member-is-shown-as-dead)."),
 	}
 }

@@ -44,7 +44,7 @@ func caFile(section string, field *string) Setting {
 
 func crlFile(section string, field *string) Setting {
 	return File(section+".crl_file", field,
-		"The certificate revocation lists of the CAs, in PEM or DER format. See [Shut a host out](../operate/revocation.md).").
+		"The [certificate revocation lists](../operate/keys.md) of the CAs, in PEM or DER format.").
 		WithDefault("none")
 }
 

@@ -67,7 +67,7 @@ func udpSettings(s *Settings) []Setting {
 		File("udp.key_file", &s.UDP.KeyFile,
 			"File of shared keys, one per line in base64, as created by `hearsay keygen`. The first key encrypts, and any key "+
 				"can decrypt. Reloaded when it changes. Agent flag: `-key`.").
-			WithDefault("none. Required unless `insecure` is true or `listen` is a loopback address, where the node uses the key of its user"),
+			WithDefault("none. Required for UDP, except on loopback or with `udp.insecure`"),
 		Duration("udp.reload_interval", bounds.MinReloadInterval, bounds.MaxReloadInterval, udp.DefaultReloadInterval,
 			&s.UDP.ReloadInterval,
 			"How often to check `key_file` for changes."),
@@ -75,14 +75,13 @@ func udpSettings(s *Settings) []Setting {
 			"Runs without encryption or authentication, so any host that can reach the port can join. Agent flag: `-insecure`."),
 		Choice("udp.plaintext", []string{string(udp.PlaintextSend), string(udp.PlaintextAccept), string(udp.PlaintextRefuse)},
 			&s.UDP.Plaintext,
-			"How a node with keys treats plaintext while you [encrypt a running cluster](../operate/switch-transport.md). `send`"+
+			"How a node with keys treats plaintext while you [encrypt a running cluster](../operate/networks.md). `send`"+
 				" sends plaintext and `accept` sends encrypted datagrams; both accept either kind, so any host that can reach the "+
 				"port can join. `refuse` sends and accepts only encrypted datagrams.").
 			WithDefault("refuse"),
 		Number("udp.senders", "senders", bounds.MinUDPSenders, bounds.MaxUDPSenders, udp.DefaultSenders,
 			&s.UDP.Senders,
-			"Number of senders tracked for replay protection; the least recently heard is evicted first. A restarted sender "+
-				"counts as a new one, so allow at least twice the maximum cluster size."),
+			"Number of senders tracked for replay protection. Allow at least twice the size of the cluster."),
 		Number("udp.unknown_source_rate", "datagrams per second", 1, bounds.MaxUDPUnknownSourceRate, udp.DefaultUnknownSourceRate,
 			&s.UDP.UnknownSourceRate,
 			"Rate limit for datagrams from unknown addresses, per /24 or /64 network. The overall limit is 16 times this value."),
@@ -183,7 +182,7 @@ func tcpSettings(s *Settings) []Setting {
 		caFile("tcp", &s.TCP.CAFile).WithDefault(needed),
 		Boolean("tcp.insecure", &s.TCP.Insecure,
 			"Runs without encryption or authentication, so any host that can reach the port can join. Meant for a "+
-				"[service mesh](../operate/proxies.md) that provides both."),
+				"[service mesh](../operate/networks.md) that provides both."),
 		crlFile("tcp", &s.TCP.CRLFile),
 		reloadInterval("tcp", &s.TCP.ReloadInterval),
 		postQuantum("tcp", &s.TCP.PostQuantum),

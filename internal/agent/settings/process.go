@@ -34,7 +34,7 @@ func processSettings(a *Agent) []config.Setting {
 	p := &a.Process
 	return []config.Setting{
 		config.Boolean(KeepNodeIDKey, &p.KeepsNodeID,
-			"[Keeps the node ID](../operate/node-ids.md#keep-the-id-with-the-data) that `data_dir` belongs to when the host name changes, "+
+			"Keeps the node ID that `data_dir` belongs to when the host name changes, "+
 				"as in a new container. Do not set it where disks are cloned. A service of package `app` with a quorum has it on by default."),
 		config.Text("agent.admin", 0, 4096, &p.Admin,
 			"Address of the admin API: `unix:///path/to/socket` or `tcp://127.0.0.1:port`. Commands then need it in `-admin` or "+
