@@ -17,7 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// controlFields is the schema in docs/operate/typed-state.md.
+// controlFields is the schema of the examples for hearsay field.
 const controlFields = `map<string, bool> flags = 1;
 	map<string, Ban> bans = 2 [(hearsay.v1.field) = {merge: MERGE_MAX, by: "until", expires: "until"}];
 	int64 signups = 3 [(hearsay.v1.field).merge = MERGE_SUM];

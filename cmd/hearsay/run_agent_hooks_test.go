@@ -104,8 +104,8 @@ func TestAgentRefusesEventHandlerThatCannotRun(t *testing.T) {
 
 func TestManualShowsTheLoadBalancerOfTheTest(t *testing.T) {
 	for _, want := range []string{"```sh\n" + textOf(balancerScript) + "```", "'" + balancerFilter + ": "} {
-		if !strings.Contains(textOf("../../docs/agent/load-balancers.md"), want) {
-			t.Errorf("load-balancers.md does not show\n%s", want)
+		if !strings.Contains(textOf("../../docs/agent/services.md"), want) {
+			t.Errorf("services.md does not show\n%s", want)
 		}
 	}
 }

@@ -33,7 +33,7 @@ var (
 	shownToken    = regexp.MustCompile(`"token": ?\d+`)
 )
 
-var exchangesFile = flag.String("exchanges", "", "write the requests and answers of TestManualOfTheAPI to this `file`, for .ci/step openapi-client")
+var exchangesFile = flag.String("exchanges", "", "write the requests and answers of TestEachOperationOfTheAPI to this `file`, for .ci/step openapi-client")
 
 // exchange is a request with its answer. The body of a stream grows.
 type exchange struct {
@@ -55,14 +55,39 @@ type manualRun struct {
 	token string
 }
 
-// The test runs the commands of the manual in their order. Each request and each answer, real or shown, must fit
-// admin/openapi.yaml, and each operation must succeed once.
 func TestManualOfTheAPI(t *testing.T) {
+	examples, _, _ := strings.Cut(manual.ReadFile(t, "docs/agent/http-api.md"), "\n## Access")
+	for _, page := range []string{"locks.md", "key-value.md"} {
+		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
+		if !ok {
+			t.Fatalf("%s has no section about the HTTP API", page)
+		}
+		section, _, _ = strings.Cut(section, "\n## ")
+		examples += section
+	}
+	runExamples(t, examples, (*manualRun).checkAnswers)
+}
+
+func TestEachOperationOfTheAPI(t *testing.T) {
+	runExamples(t, manual.ReadFile(t, "cmd/hearsay/testdata/api-requests.txt"), func(m *manualRun) {
+		for _, variant := range []string{"members", "metadata", "status?member=n1", "kv?prefix=s", "owners?placement=jobs&key="} {
+			m.curl([]string{"http://127.0.0.1:8001/v1/" + variant})
+		}
+		m.checkAnswers()
+		m.checkEachOperationSucceeded()
+		if *exchangesFile != "" {
+			m.save(*exchangesFile)
+		}
+	})
+}
+
+// runExamples runs the commands in a text in their order, and then calls finish while the agents still run. Each request and
+// each answer that the text shows must fit admin/openapi.yaml.
+func runExamples(t *testing.T, examples string, finish func(*manualRun)) {
 	testenv.Long(t)
 	if _, err := exec.LookPath("cat"); err != nil {
 		testenv.Unavailable(t, "the handler in the manual needs cat: %v", err)
 	}
-	examples := apiExamples(t)
 	api, err := openapi.Read("../../admin/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -103,27 +128,8 @@ func TestManualOfTheAPI(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second) // as a reader does
 		}
-		for _, variant := range []string{"members", "metadata", "status?member=n1", "kv?prefix=s", "owners?placement=jobs&key="} {
-			m.curl([]string{"http://127.0.0.1:8001/v1/" + variant})
-		}
-		m.checkAll()
-		if *exchangesFile != "" {
-			m.save(*exchangesFile)
-		}
+		finish(m)
 	})
-}
-
-// apiExamples returns the walkthrough, the sections of other pages that continue it, and the reference.
-func apiExamples(t *testing.T) string {
-	text := manual.ReadFile(t, "docs/agent/http-api.md")
-	for _, page := range []string{"calls.md", "topics.md", "shards.md", "locks.md", "key-value.md", "../operate/typed-state.md", "../operate/maps.md"} {
-		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
-		if !ok {
-			t.Fatalf("%s has no section about the HTTP API", page)
-		}
-		text += section
-	}
-	return text + manual.ReadFile(t, "docs/reference/http-api.md")
 }
 
 // startAndKill leaves dead members that have votes.
@@ -232,19 +238,25 @@ func (m *manualRun) check(e *exchange, body string) {
 	}
 }
 
-// checkAll checks all answers, and that each operation has succeeded.
-func (m *manualRun) checkAll() {
+// checkAnswers checks that all answers fit the OpenAPI file, and that each error is shown.
+func (m *manualRun) checkAnswers() {
 	time.Sleep(time.Second)
-	missing := maps.Collect(m.api.Operations())
 	for _, e := range m.exchanges {
-		if m.check(e, e.body.String()); e.response.StatusCode == http.StatusOK {
-			delete(missing, e.request.Method+" "+e.request.URL.Path)
-		} else if !e.isShown {
+		if m.check(e, e.body.String()); e.response.StatusCode != http.StatusOK && !e.isShown {
 			m.t.Errorf("%s: %s", e.request.URL, &e.body)
 		}
 	}
+}
+
+func (m *manualRun) checkEachOperationSucceeded() {
+	missing := maps.Collect(m.api.Operations())
+	for _, e := range m.exchanges {
+		if e.response.StatusCode == http.StatusOK {
+			delete(missing, e.request.Method+" "+e.request.URL.Path)
+		}
+	}
 	for name := range missing {
-		m.t.Errorf("the manual has no request for %s that succeeds", name)
+		m.t.Errorf("no request for %s succeeds", name)
 	}
 }
 

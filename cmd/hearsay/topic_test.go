@@ -15,7 +15,7 @@ const printedNotice = "(earlier messages may have been missed)\n"
 // topicsBlock returns the block of the page about topics that begins with a text.
 func topicsBlock(t *testing.T, start string) string {
 	t.Helper()
-	_, rest, ok := strings.Cut(strings.ReplaceAll(manual.ReadFile(t, "docs/agent/topics.md"), "\r", ""), "\n"+start)
+	_, rest, ok := strings.Cut(strings.ReplaceAll(manual.ReadFile(t, "docs/agent/handlers.md"), "\r", ""), "\n"+start)
 	if !ok {
 		t.Fatalf("the page lacks %q", start)
 	}

@@ -72,9 +72,9 @@ func TestResolversForwardAsTheManualSays(t *testing.T) {
 			h.agent("-insecure -id Web-3.example.com -dns 8600 -set services=http=8080")
 			h.awaitOutput("dig -p 8600 @127.0.0.1 http.service.hearsay.internal", "10.77.0.1")
 
-			file := documented(t, "docs/agent/dns.md", "For "+r.program+", in `(.*)`")
+			file := documented(t, "docs/agent/services.md", "For "+r.program+", in `(.*)`")
 			h.run("mkdir -p " + filepath.Dir(file))
-			h.write(file, documented(t, "docs/agent/dns.md", "For "+r.program+", in .*\n\n```text\n([^`]*)"), 0o644)
+			h.write(file, documented(t, "docs/agent/services.md", "For "+r.program+", in .*\n\n```text\n([^`]*)"), 0o644)
 			h.write(r.file, r.content, 0o644)
 			h.write("etc/resolv.conf", "nameserver 127.0.0.1\n", 0o644)
 			h.write("etc/passwd", "nobody:x:65534:65534::/:/usr/sbin/nologin\n", 0o644)

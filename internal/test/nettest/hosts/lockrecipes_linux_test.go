@@ -13,11 +13,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// lockRecipes has the commands of docs/agent/lock-recipes.md.
+// lockRecipes has the commands of docs/agent/locks.md.
 type lockRecipes struct{ client, cron, daemon string }
 
 func lockRecipesOfManual(t *testing.T) lockRecipes {
-	const page = "docs/agent/lock-recipes.md"
+	const page = "docs/agent/locks.md"
 	return lockRecipes{
 		client: documented(t, page, `\ncp /usr/share/hearsay/(\S+) /etc/hearsay/\n`),
 		cron:   documented(t, page, `\n(?:[\d*]+ ){5}root ([^%\n]*)\n`), // cron would end the command at a percent sign

@@ -11,7 +11,9 @@ import (
 // home is the working directory of the user who follows a recipe.
 const home = "var/lib/home"
 
-// recipe has the commands of docs/start/agent.md for a cluster of several hosts.
+const quickStart = "docs/start/agent.md"
+
+// recipe has the commands for a cluster of several hosts.
 type recipe struct {
 	// credentials run on the first host. One with NAME runs once for each host.
 	credentials            []string
@@ -21,20 +23,33 @@ type recipe struct {
 	config string
 }
 
+// recipeOfQuickStart returns the commands of docs/start/agent.md for three hosts.
 func recipeOfQuickStart(t *testing.T, transport string) recipe {
 	t.Helper()
-	r, introduction := recipe{copied: []string{"keys"}}, "For a cluster of several hosts"
+	r := plainRecipe(transport)
+	command := documented(t, quickStart, "Run this command on each host.*\n\n```sh\n(.*)\n```")
 	if transport == "quic" {
-		r.copied, introduction = []string{"ca.pem", "NAME.pem", "NAME.key"}, "For QUIC"
-		r.config = documented(t, "docs/start/agent.md", "`quic.yaml`:\n\n```yaml\n(?s:(.*?))```")
+		command = strings.Replace(command, "-key keys", "-config quic.yaml", 1)
+	} else {
+		r.credentials = []string{documented(t, quickStart, "```sh\n(hearsay keygen .*)\n```")}
 	}
-	text := documented(t, "docs/start/agent.md", introduction+".*\n\n```sh\n(?s:(.*?))\n```")
-	commands := strings.Split(regexp.MustCompile(` +#.*`).ReplaceAllString(text, ""), "\n")
-	first := len(commands) - 2
-	if first < 1 {
-		t.Fatalf("docs/start/agent.md needs commands for the credentials, the first agent and the others:\n%s", text)
+	r.startFirst = strings.ReplaceAll(command, "HOST", "n")
+	r.startOther = r.startFirst
+	return r
+}
+
+// plainRecipe returns the fewest commands that form a cluster. It has no quorum, and the first host is the only seed.
+func plainRecipe(transport string) recipe {
+	r := recipe{credentials: []string{"hearsay keygen -file keys"}, copied: []string{"keys"}, startFirst: "hearsay agent -key keys -data-dir data"}
+	if transport == "quic" {
+		r = recipe{
+			credentials: []string{"hearsay cert ca -cluster hearsay", "hearsay cert node -cluster hearsay -id NAME"},
+			copied:      []string{"ca.pem", "NAME.pem", "NAME.key"},
+			config:      "transport: quic\n" + `tls: {ca_file: ca.pem, cert_file: "{node_id}.pem", key_file: "{node_id}.key"}`,
+			startFirst:  "hearsay agent -config quic.yaml -data-dir data",
+		}
 	}
-	r.credentials, r.startFirst, r.startOther = commands[:first], commands[first], commands[first+1]
+	r.startOther = r.startFirst + " -join HOST"
 	return r
 }
 

@@ -16,15 +16,15 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
 
-// The tests in this file run the commands of docs/start/agent.md with the default intervals, as a user who is not root.
+// The tests in this file run the commands of a recipe with the default intervals, as a user who is not root.
 
 var endings = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 
 // beyondStart is longer than each timer by which a starting node could conclude that it is alone.
 const beyondStart = 10 * membership.DefaultProbeInterval
 
-// The agents have no flag but those that are printed.
-func TestCommandsOfQuickStartSurviveRestarts(t *testing.T) {
+// The agents have no flag but those of the recipe.
+func TestPlainCommandsSurviveRestarts(t *testing.T) {
 	testenv.Long(t)
 	onEachRecipe(t, func(t *testing.T, r recipe) {
 		l := newLab(t, 3, lan4)
@@ -170,12 +170,12 @@ func (a *agent) remedy() string {
 	return command
 }
 
-// onEachRecipe runs a scenario over each transport. They mostly wait, so together they count as one parallel test.
+// onEachRecipe runs a scenario with the plain recipe of each transport. They mostly wait, so together they count as one parallel test.
 func onEachRecipe(t *testing.T, scenario func(*testing.T, recipe)) {
 	t.Parallel()
 	var running sync.WaitGroup
 	for _, transport := range transports {
-		running.Go(func() { t.Run(transport, func(t *testing.T) { scenario(t, recipeOfQuickStart(t, transport)) }) })
+		running.Go(func() { t.Run(transport, func(t *testing.T) { scenario(t, plainRecipe(transport)) }) })
 	}
 	running.Wait()
 }

@@ -1,4 +1,4 @@
-// Reads the exchanges of TestManualOfTheAPI, and prints a program that compiles only if the generated types accept
+// Reads the exchanges of TestEachOperationOfTheAPI, and prints a program that compiles only if the generated types accept
 // each request and answer, and name each of their fields.
 
 import { readFileSync } from "node:fs";
