@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/app/apptest"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -28,38 +29,42 @@ type directory struct {
 	claims *sharded.Map[Text] // the ID that has last wanted each name
 }
 
-var errTaken = errors.New("the name is taken")
+var errTaken = hearsay.WithCode(errors.New("the name is taken"), http.StatusConflict)
 
-// setName gives a name to a user who exists. After ErrConflict, call it again.
+// setName gives a name to a user who exists.
 func (d directory) setName(ctx context.Context, id, name string) error {
-	user, err := d.users.GetItem(ctx, id)
-	if err != nil {
-		return err
-	}
-	claim, err := d.claims.GetItem(ctx, name)
-	if err == nil && claim.Value.Value != id {
-		err = d.evict(ctx, claim.Value.Value, name)
-	}
-	if err != nil && !errors.Is(err, sharded.ErrNotFound) {
-		return err
-	}
-	if _, err := d.claims.PutIf(ctx, name, &Text{Value: id}, 0, claim.Version); err != nil {
-		return err
-	}
-	_, err = d.users.PutIf(ctx, id, &Text{Value: name}, 0, user.Version)
-	return err
+	return d.users.Modify(ctx, id, func(user *sharded.Item[Text]) error {
+		if user.Value == nil {
+			return sharded.ErrNotFound
+		}
+		user.Value.Value, user.TTL = name, 0
+		return d.claim(ctx, id, name)
+	})
 }
 
-// evict ends a rival's attempt to get a name, by giving the rival a new version.
-func (d directory) evict(ctx context.Context, id, name string) error {
-	rival, err := d.users.GetItem(ctx, id)
-	if err != nil {
+// claim takes the claim to a name, unless the previous claimant has that name.
+func (d directory) claim(ctx context.Context, id, name string) error {
+	return d.claims.Modify(ctx, name, func(claim *sharded.Item[Text]) error {
+		previous := claim.Value
+		claim.Value = &Text{Value: id}
+		if previous == nil || previous.Value == id {
+			return nil
+		}
+		return d.users.Modify(ctx, previous.Value, func(rival *sharded.Item[Text]) error {
+			if rival.Value.GetValue() == name {
+				return errTaken
+			}
+			return nil // the rival's record gets a new version
+		})
+	})
+}
+
+// addUser creates a user with a name. After a failure, the empty record expires.
+func (d directory) addUser(ctx context.Context, id, name string) error {
+	if _, err := d.users.Create(ctx, id, &Text{}, time.Minute); err != nil {
 		return err
-	} else if rival.Value.Value == name {
-		return errTaken
 	}
-	_, err = d.users.PutIf(ctx, id, rival.Value, rival.TTL, rival.Version)
-	return err
+	return d.setName(ctx, id, name)
 }
 
 // teams has the team of each user, and an index with a key TEAM/ID for each.
@@ -104,11 +109,7 @@ func TestSimulatedNameHasOneUserAndIsNeverStuck(t *testing.T) {
 	for _, n := range s.Nodes() {
 		for i := range names {
 			n.After(time.Duration(i)*time.Millisecond+time.Duration(n.Rand().Int64N(int64(5*time.Millisecond))), func() {
-				n.Go(func() {
-					if d, id := directories[n], fmt.Sprint(n.ID(), "-", i); d.users.Put(ctx, id, &Text{}, 0) == nil {
-						_ = d.setName(ctx, id, fmt.Sprint(i))
-					}
-				})
+				n.Go(func() { _ = directories[n].addUser(ctx, fmt.Sprint(n.ID(), "-", i), fmt.Sprint(i)) })
 			})
 		}
 	}
@@ -117,8 +118,7 @@ func TestSimulatedNameHasOneUserAndIsNeverStuck(t *testing.T) {
 	d, holders := directories[first], map[string]int{}
 	s.must(s.on(first, func() (failure error) {
 		for i := range names {
-			id := fmt.Sprint("late-", i)
-			if err := errors.Join(d.users.Put(ctx, id, &Text{}, 0), d.setName(ctx, id, fmt.Sprint(i))); !errors.Is(err, errTaken) {
+			if err := d.addUser(ctx, fmt.Sprint("late-", i), fmt.Sprint(i)); !errors.Is(err, errTaken) {
 				failure = errors.Join(failure, err)
 			}
 		}
@@ -133,6 +133,22 @@ func TestSimulatedNameHasOneUserAndIsNeverStuck(t *testing.T) {
 			t.Errorf("the name %d has %d users", i, holders[fmt.Sprint(i)])
 		}
 	}
+}
+
+// A user has the claim, and stalls before the last write, until another has taken the name.
+func TestSimulatedLateWriteGetsNoName(t *testing.T) {
+	testenv.Slow(t)
+	s, directories := startPairs(t, testenv.Seed(1))
+	ctx, n := context.Background(), s.Node("n0")
+	d := directories[n]
+	s.must(s.on(n, func() error {
+		version, err := d.users.PutIf(ctx, "slow", &Text{}, 0, 0)
+		err = errors.Join(err, d.claim(ctx, "slow", "ada"), d.addUser(ctx, "quick", "ada"))
+		if _, late := d.users.PutIf(ctx, "slow", &Text{Value: "ada"}, 0, version); !errors.Is(late, sharded.ErrConflict) {
+			t.Errorf("the late write gives %v", late)
+		}
+		return err
+	}))
 }
 
 func TestSimulatedIndexSkipsStaleKeys(t *testing.T) {

@@ -75,16 +75,13 @@ func logOutEverywhere(ctx context.Context, sessions *sharded.Map[Session], user 
 
 // rename changes the user of a session, and keeps its time to live.
 func rename(ctx context.Context, sessions *sharded.Map[Session], token, user string) error {
-	for {
-		item, err := sessions.GetItem(ctx, token)
-		if err != nil {
-			return err
+	return sessions.Modify(ctx, token, func(item *sharded.Item[Session]) error {
+		if item.Value == nil {
+			return sharded.ErrNotFound
 		}
 		item.Value.Value = user
-		if _, err := sessions.PutIf(ctx, token, item.Value, item.TTL, item.Version); !errors.Is(err, sharded.ErrConflict) {
-			return err
-		}
-	}
+		return nil
+	})
 }
 
 // tokensOf returns a page of a tenant's tokens. after is the last token of the previous page, or empty.

@@ -28,7 +28,7 @@ func (m *Map[T]) callWithinBudget(ctx context.Context, method, key string, size 
 	}
 	request, err := encode()
 	if err != nil {
-		return nil, methods.NotCalled(method, err)
+		return nil, invalidInput(method, err)
 	}
 	return m.call(ctx, method, key, request)
 }

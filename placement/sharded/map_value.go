@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -90,6 +91,17 @@ func ttlUntil(expires uint64, now time.Time) time.Duration {
 	}
 	return time.Duration(min(expires-keyindex.Micros(now), uint64(math.MaxInt64/time.Microsecond))) * time.Microsecond
 }
+
+// invalidInput returns the error of an operation whose input has failed a check.
+func invalidInput(method string, cause error) error {
+	return methods.NotCalled(method, inputError{cause})
+}
+
+// inputError matches ErrInvalid, and has the text of its cause.
+type inputError struct{ error }
+
+func (e inputError) Is(target error) bool { return target == ErrInvalid }
+func (e inputError) Unwrap() error        { return e.error }
 
 func checkTTL(ttl time.Duration) error {
 	if ttl < 0 {

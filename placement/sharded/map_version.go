@@ -23,25 +23,35 @@ type Version uint64
 // String returns the version in hexadecimal, as the command and the admin API have it.
 func (v Version) String() string { return strconv.FormatUint(uint64(v), 16) }
 
-// ErrConflict is the error of [Map.PutIf] and [Map.DeleteIf] if the key has another version. The write has had no effect.
+// ErrConflict is the error of [Map.PutIf] and [Map.DeleteIf] if the key has another version, and of [Map.Modify] if
+// that happens in all its attempts. The write has had no effect.
 var ErrConflict = errors.New("sharded: the key has another version")
 
 // GetItem is [Map.Get] with the key's TTL and version. With ErrNotFound, the item has the version 0, so it suits [Map.PutIf] too.
 func (m *Map[T]) GetItem(ctx context.Context, key string) (Item[T], error) {
+	item, _, err := m.readItem(ctx, key)
+	if err == nil && item.Value == nil {
+		return item, ErrNotFound
+	}
+	return item, err
+}
+
+// readItem returns an item, which has no value if the key does not exist, and its MapValue.Expires.
+func (m *Map[T]) readItem(ctx context.Context, key string) (_ Item[T], expires uint64, _ error) {
 	record, err := getRecord(ctx, m.call, key)
 	switch {
 	case err != nil:
-		return Item[T]{}, err
+		return Item[T]{}, 0, err
 	case record == nil:
-		return Item[T]{Key: key}, ErrNotFound
+		return Item[T]{Key: key}, 0, nil
 	case record.Version == 0:
-		return Item[T]{}, errNoVersions(getMethod)
+		return Item[T]{}, 0, errNoVersions(getMethod)
 	}
 	item, err := m.itemOf(record)
 	if err != nil {
-		return item, fmt.Errorf("sharded: %w", err)
+		return item, 0, fmt.Errorf("sharded: %w", err)
 	}
-	return item, nil
+	return item, record.Expires, nil
 }
 
 // withVersion is the request of a get whose response is to have MapValue.Version.
@@ -61,8 +71,8 @@ func getRecord(ctx context.Context, send mapSender, key string) (*shardedv1.MapR
 }
 
 // PutIf is like [Map.Put], but writes only if the key still has a version, or with 0 if it does not exist. It returns the new version.
-// Otherwise the error is ErrConflict: read the key again, and decide anew. After a failover, that can also happen although the key
-// has the same value and nobody has written it.
+// Otherwise the error is ErrConflict: read the key again, and decide anew, as [Map.Modify] does. After a failover, that can also
+// happen although the key has the same value and nobody has written it.
 //
 // If the response is lost, PutIf is retried, and knows its own write. If it cannot tell, as when the key has been written again
 // meanwhile, the error matches ErrUnconfirmed.
