@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/app/apptest"
-	pb "github.com/hearsay-gossip/hearsay/examples/chat/gen"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -250,22 +249,4 @@ func TestSimulatedInvalidPostsAreRefused(t *testing.T) {
 	c.post("n0", "lobby", "", "hello", http.StatusBadRequest)
 	c.post("n0", "%FF", "ada", "hello", http.StatusBadRequest)
 	c.post("n0", "lobby", "ada", strings.Repeat("x", maxTextBytes+1), http.StatusBadRequest)
-}
-
-func TestStreamOfAClientThatDoesNotReadEnds(t *testing.T) {
-	testenv.Kernel(t)
-	testenv.Slow(t)
-	ended := make(chan struct{}, 1)
-	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		for writeEvents(w, []pb.Line{{Text: strings.Repeat("x", 1<<16)}}) == nil {
-		}
-		ended <- struct{}{}
-	}))
-	defer web.Close()
-	response, err := web.Client().Get(web.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	testenv.Receive(t, "the end of the handler", ended)
 }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/app"
 	pb "github.com/hearsay-gossip/hearsay/examples/chat/gen"
 )
 
@@ -53,14 +54,31 @@ func (s *server) post(w http.ResponseWriter, r *http.Request, room, user string)
 
 func (s *server) events(w http.ResponseWriter, r *http.Request, room, user string) {
 	last, _ := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64) // a new client has none, and gets all lines
-	streamEvents(s.node, w, r, func(ctx context.Context) error {
+	app.ServeEvents(s.node, w, r, func(ctx context.Context, send func(app.Event) error) error {
 		leave, err := s.presence.enter(room, user)
 		if err != nil {
 			return err
 		}
 		defer leave()
-		return s.rooms.watch(ctx, room, last, func(lines []pb.Line) error { return writeEvents(w, lines) })
+		return s.rooms.watch(ctx, room, last, func(lines []pb.Line) error { return sendLines(send, lines) })
 	})
+}
+
+// sendLines sends each line as an event. Without lines it sends an empty one, which keeps proxies from closing an idle stream.
+func sendLines(send func(app.Event) error, lines []pb.Line) error {
+	if len(lines) == 0 {
+		return send(app.Event{})
+	}
+	for _, line := range lines {
+		data, err := json.Marshal(map[string]string{"user": line.User, "text": line.Text})
+		if err != nil {
+			return err
+		}
+		if err := send(app.Event{ID: fmt.Sprint(line.Number), Data: string(data)}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *server) users(w http.ResponseWriter, r *http.Request) {

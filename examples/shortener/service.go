@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	pb "example.test/shortener/gen"
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/topic"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -54,8 +54,8 @@ var removeUnused = sharded.NewUpdate("remove-unused", func(item *sharded.Item[pb
 
 func (s *service) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("PUT /l/{code}", handler(s.shorten))
-	mux.Handle("GET /l/{code}", handler(s.redirect))
+	mux.Handle("PUT /l/{code}", app.HandlerFunc(s.shorten))
+	mux.Handle("GET /l/{code}", app.HandlerFunc(s.redirect))
 	mux.HandleFunc("GET /stats", s.stats)
 	return mux
 }
@@ -124,16 +124,4 @@ func (s *service) sweep(ctx context.Context, _ uint64) error {
 		}
 	}
 	return nil
-}
-
-// handler turns an error into a response.
-type handler func(http.ResponseWriter, *http.Request) error
-
-func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	err := h(w, r)
-	if errors.Is(err, sharded.ErrNotFound) {
-		http.NotFound(w, r)
-	} else if err != nil {
-		http.Error(w, err.Error(), cmp.Or(int(hearsay.CodeOf(err)), http.StatusServiceUnavailable))
-	}
 }

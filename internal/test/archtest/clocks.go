@@ -28,6 +28,7 @@ var clockUsers = []struct {
 	{"they test real nodes and processes", []string{
 		"internal/test/...", "placement/sharded/shardedtest/history.go", "transport/transporttest", "app/apptest/members.go",
 	}},
+	{"it sets the write deadline of a client's socket", []string{"app/events.go"}},
 	{"it notices that virtual time stands still", []string{"app/apptest/stall.go"}},
 }
 
