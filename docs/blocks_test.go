@@ -52,17 +52,15 @@ func TestPackageCommentsOpenWithExcerpts(t *testing.T) {
 }
 
 // The tests of the bridge run these examples.
-func TestPagesOfTheBridgeShowItsExamples(t *testing.T) {
+func TestPageOfTheBridgeShowsItsExamples(t *testing.T) {
 	examples := sources{normalise(manual.ReadFile(t, "hearsaymemberlist/example_test.go"))}
-	for _, path := range []string{"docs/migrate/memberlist.md", "docs/migrate/remove-memberlist.md"} {
-		blocks := manual.ReadPage(t, path).BlocksIn("go")
-		if len(blocks) == 0 {
-			t.Errorf("%s has no code", path)
-		}
-		for _, block := range blocks {
-			if !examples.contain(block.Code) {
-				t.Errorf("%s: hearsaymemberlist/example_test.go does not contain this block", block.Position)
-			}
+	blocks := manual.ReadPage(t, "docs/migrate/memberlist.md").BlocksIn("go")
+	if len(blocks) == 0 {
+		t.Error("the page has no code")
+	}
+	for _, block := range blocks {
+		if !examples.contain(block.Code) {
+			t.Errorf("%s: hearsaymemberlist/example_test.go does not contain this block", block.Position)
 		}
 	}
 }

@@ -31,9 +31,9 @@ func read(t *testing.T, name string) string {
 	return strings.ReplaceAll(string(content), "\r\n", "\n")
 }
 
-// wire-format.md shows the bytes that the UDP transport sends.
+// formats.md shows the bytes that the UDP transport sends.
 func TestWirePageShowsSentDatagrams(t *testing.T) {
-	page := read(t, "internals/wire-format.md")
+	page := read(t, "internals/formats.md")
 	for name, sent := range map[string]struct {
 		node     string
 		envelope hearsayv1.Envelope
@@ -63,11 +63,11 @@ func TestWirePageStatesEnvelopeSizes(t *testing.T) {
 		idle, refuted int
 	}{{probe, 37, 42}, {ack, 28, 33}} {
 		if size := test.envelope.Size(); size != test.idle {
-			t.Errorf("the envelope has %d bytes, wire-format.md states %d", size, test.idle)
+			t.Errorf("the envelope has %d bytes, formats.md states %d", size, test.idle)
 		}
 		test.envelope.Incarnation = 1
 		if size := test.envelope.Size(); size != test.refuted {
-			t.Errorf("with an incarnation, the envelope has %d bytes, wire-format.md states %d", size, test.refuted)
+			t.Errorf("with an incarnation, the envelope has %d bytes, formats.md states %d", size, test.refuted)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func shown(t *testing.T, page, name string) []byte {
 	_, rest, found := strings.Cut(section, "```hex\n")
 	block, _, closed := strings.Cut(rest, "```")
 	if !found || !closed {
-		t.Fatalf("wire-format.md has no hex block %q", name)
+		t.Fatalf("formats.md has no hex block %q", name)
 	}
 	var all []byte
 	for line := range strings.Lines(block) {
@@ -94,7 +94,7 @@ func shown(t *testing.T, page, name string) []byte {
 	return all
 }
 
-// The description in wire-format.md is sufficient to decrypt a datagram, without the code of
+// The description in formats.md is sufficient to decrypt a datagram, without the code of
 // the transport.
 func TestWirePageDescribesEncryption(t *testing.T) {
 	envelope := hearsayv1.Envelope{Sender: wire.Key("n1"), Generation: 7, Sequence: 8, Digest: 9, Probe: wire.Key("n2")}
@@ -131,7 +131,7 @@ func TestWirePageDescribesEncryption(t *testing.T) {
 		t.Errorf("the datagram decrypts to % x", plain)
 	}
 	if len(sealed) != 75 {
-		t.Errorf("the datagram has %d bytes, wire-format.md states 75", len(sealed))
+		t.Errorf("the datagram has %d bytes, formats.md states 75", len(sealed))
 	}
 }
 

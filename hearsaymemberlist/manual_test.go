@@ -27,7 +27,7 @@ func TestCommandOfTheManualWritesTheKeyOfTheNode(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		testenv.Unavailable(t, "openssl is not installed")
 	}
-	cmd := exec.Command("sh", "-c", regexp.MustCompile(`(?m)^\(umask.*`).FindString(read(t, "../docs/migrate/remove-memberlist.md")))
+	cmd := exec.Command("sh", "-c", regexp.MustCompile(`(?m)^ *\(umask.*`).FindString(read(t, "../docs/migrate/memberlist.md")))
 	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "KEY="+base64.StdEncoding.EncodeToString(secret))
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)

@@ -54,7 +54,7 @@ func TestLoadIsBalanced(t *testing.T) {
 	checkSpread(t, testenv.Seed(0), false)
 }
 
-// tableSeed is the first seed of the table in docs/benchmarks/quorum.md.
+// tableSeed is the first seed of the table that the test logs.
 const tableSeed = 0
 
 // The moves are means, so they need all seeds.
@@ -63,7 +63,7 @@ func TestLoadIsBalancedAndLeaveMovesFewShards(t *testing.T) {
 	checkSpread(t, tableSeed, true)
 }
 
-// The rows with a maximum weight of 1 are the table in docs/benchmarks/quorum.md.
+// docs/benchmarks/data.md names this test as the way to measure the balance.
 func checkSpread(t *testing.T, firstSeed uint64, hasAllSeeds bool) {
 	for _, c := range []struct {
 		members, shards, maxWeight, seeds int

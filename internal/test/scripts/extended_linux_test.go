@@ -104,7 +104,7 @@ func TestNamedChecksExist(t *testing.T) {
 	testenv.Long(t)
 	c := newCheckout(t)
 	text := manual.ReadFile(t, "CONTRIBUTING.md") + manual.ReadFile(t, ".github/workflows/ci.yml")
-	lists := regexp.MustCompile(`ci-extended NAME='(.*?)'|check: \[(.*)\]`).FindAllStringSubmatch(text, -1)
+	lists := regexp.MustCompile(`ci-extended NAME='(.*?)'|check: \[([^]]*)\]`).FindAllStringSubmatch(text, -1)
 	if len(lists) < 2 {
 		t.Fatalf("found only these names: %q", lists)
 	}

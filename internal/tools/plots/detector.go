@@ -61,6 +61,28 @@ func (d detectorData) curveOf(library string) []curvePoint {
 	return slices.DeleteFunc(slices.Clone(d.Curve), func(p curvePoint) bool { return p.Library != library })
 }
 
+// isTypical reports whether a row is published whichever library wins it.
+func (r experimentRow) isTypical() bool {
+	if r.Title == "Silent crash" {
+		return r.Members == 16 || r.Members == headlineNodes
+	}
+	return r.Title == "All packets lost for 10 s"
+}
+
+// publishedRows returns the typical experiments, and every measure in which hearsay has a higher mean than memberlist.
+func (d detectorData) publishedRows() []experimentRow {
+	var typical, lost []experimentRow
+	for _, r := range slices.Concat(d.Detection, d.Robustness) {
+		switch {
+		case r.isTypical():
+			typical = append(typical, r)
+		case r.Hearsay.Mean > r.Memberlist.Mean:
+			lost = append(lost, r)
+		}
+	}
+	return append(typical, lost...)
+}
+
 func (d detectorData) provenance() string {
 	return fmt.Sprintf("Measured on %s with %s:\n\n```sh\n%s\nmake plots\n```\n", d.Date, d.Environment, d.Command)
 }
@@ -94,14 +116,6 @@ func experimentTable(rows []experimentRow) string {
 			experiment = []any{"", "", ""}
 		}
 		table += benchreport.Row(append(experiment, r.Measure, r.Hearsay, r.Memberlist)...)
-	}
-	return table
-}
-
-func curveTable(points []curvePoint) string {
-	table := benchreport.HeaderWithText([]int{0, 1}, "Library", "Setting", "Silent crash, s", "False deaths in pauses", "In outages")
-	for _, p := range points {
-		table += benchreport.Row[any](p.Library, p.Setting, p.Detection, p.PauseDeaths, p.OutageDeaths)
 	}
 	return table
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/xml"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -26,6 +27,16 @@ func TestExperimentTableShowsTimeouts(t *testing.T) {
 	got := experimentTable([]experimentRow{{Hearsay: summary{Mean: 60, Min: 0.5, Max: 120, Late: 1}}})
 	if want := "| 60 (0.50–120); 1 timed out | 0 |\n"; !strings.Contains(got, want) {
 		t.Errorf("no %q in\n%s", want, got)
+	}
+}
+
+func TestEveryLossIsPublished(t *testing.T) {
+	won := experimentRow{Title: "won", Memberlist: summary{Mean: 1}}
+	lost := experimentRow{Title: "lost", Hearsay: summary{Mean: 1}}
+	typical := experimentRow{Title: "Silent crash", Members: 16, Memberlist: summary{Mean: 1}}
+	got := detectorData{Detection: []experimentRow{won, lost}, Robustness: []experimentRow{typical}}.publishedRows()
+	if want := []experimentRow{typical, lost}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

@@ -19,7 +19,6 @@ const (
 	readmePath = "README.md"
 
 	detectorDataPath = "docs/benchmarks/detector.json"
-	detectorPagePath = "docs/benchmarks/failure-detection.md"
 )
 
 func main() {
@@ -58,7 +57,7 @@ func generate(repository fs.FS) (map[string]string, error) {
 		"docs/images/detection-time.svg":       plot(d, detection, "Time to declare a killed node dead"),
 		"docs/images/update-latency.svg":       plot(d, update, "Time for an update to reach all nodes"),
 	}
-	for _, path := range []string{readmePath, pagePath, detectorPagePath} {
+	for _, path := range []string{readmePath, pagePath} {
 		text, err := fs.ReadFile(repository, path)
 		if err != nil {
 			return nil, err
@@ -67,15 +66,10 @@ func generate(repository fs.FS) (map[string]string, error) {
 	}
 	for _, region := range []struct{ path, name, text string }{
 		{readmePath, "headline", metricTable(d, headlineNodes, headline, metric.median)},
-		{pagePath, "detection", sizeTable(d, detection)},
-		{pagePath, "update", sizeTable(d, update)},
-		{pagePath, "join", sizeTable(d, join)},
 		{pagePath, "details", detailTables(d)},
 		{pagePath, "run", provenance(d)},
-		{detectorPagePath, "curve", curveTable(detector.Curve)},
-		{detectorPagePath, "detection", experimentTable(detector.Detection)},
-		{detectorPagePath, "robustness", experimentTable(detector.Robustness)},
-		{detectorPagePath, "run", detector.provenance()},
+		{pagePath, "faults", experimentTable(detector.publishedRows())},
+		{pagePath, "faults-run", detector.provenance()},
 	} {
 		if files[region.path], err = benchreport.Fill(files[region.path], region.name, region.text); err != nil {
 			return nil, fmt.Errorf("%s: %w", region.path, err)

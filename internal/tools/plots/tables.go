@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
@@ -28,18 +27,14 @@ var (
 
 	headline = []metric{detection, update, join, idleCPU, heap}
 	details  = []metric{
-		{"settled packet bytes", "Join: total UDP traffic", "KB", 1e-3, true},
-		{"settled stream bytes", "Join: total TCP traffic", "KB", 1e-3, true},
-		{"settled CPU", "Join: total CPU time", "ms", 1e3, false},
-		{"write 100", "1,000-byte update reaches all nodes", "ms", 1e3, false},
+		detection,
+		update,
+		join,
 		{"leave gone", "Leaver is removed from all lists", "ms", 1e3, false},
-		{"crash rest", "News of a death reaches all nodes", "ms", 1e3, false},
 		{"quiet packet bytes", "Idle traffic per node", "B/s", 1, true},
 		idleCPU,
-		{"quiet allocated", "Idle allocation per node", "KB/s", 1e-3, false},
 		{"quiet goroutines", "Goroutines per node", "", 1, false},
 		heap,
-		{"starved", "Runnable time waiting for a core", "%", 100, false},
 	}
 )
 
@@ -83,16 +78,6 @@ func header(titles ...string) string {
 		titles = append(titles, s.label)
 	}
 	return benchreport.Header(titles...)
-}
-
-// sizeTable shows one metric at every cluster size.
-func sizeTable(d data, m metric) string {
-	table := header("Nodes", "Samples")
-	for _, nodes := range d.sizes() {
-		table += row(func(s series) string { return m.medianAndRange(d.sample(s, nodes, m)) },
-			strconv.Itoa(nodes), strconv.Itoa(d.sample(allSeries[0], nodes, m).count()))
-	}
-	return table
 }
 
 // metricTable shows several metrics at one cluster size.
