@@ -9,9 +9,9 @@ import (
 func TestCompareSelectsByName(t *testing.T) {
 	testenv.Long(t)
 	c := newCheckout(t)
-	c.expect("NAME=host FLAGS=-x make compare GO=echo", 0, `run ./codec -schemas=\S*\n`)
+	c.expect("NAME=host FLAGS=-x make compare GO=echo", 0, `run ./codec\n`)
 	c.expect("make compare GO=echo NAME='serf detector' SIZES=4 FLAGS='-a b'", 0, `./compare -n 4 -a b\n.*./faults -a b\n`)
-	c.expect("make compare NAME=list", 0, "^codecs .*\nnetworks ")
+	c.expect("make compare NAME=list", 0, "^codecs .*\nfairness ")
 	c.expect("make compare GO=echo NAME='serf surf'", 2, "^codecs .*unknown name surf")
 	c.expect("make checker", 2, "^membership .*a name is missing")
 }

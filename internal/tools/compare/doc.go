@@ -11,9 +11,7 @@
 //	make compare NAME=election  # leader election, beside etcd
 //	make compare NAME=map       # a map on disk and in memory, beside etcd and Redis
 //	make compare NAME=service   # an HTTP service on package app, beside the same on etcd and Redis
-//	make compare NAME=state     # cluster state, beside dskit
 //
-// "make measure NAME=disk-size" measures the start and the memory of a large map on disk, and
-// NAME=map-size its restart, growth, export, import and expiry.
+// "make measure NAME=map-size" measures the restart, growth, export, import and expiry of a large map on disk.
 // Package internal/tools/benchreport has the statistics and tables that the comparisons share.
 package compare

@@ -27,10 +27,6 @@ type plan struct {
 	SkipWrites bool
 	// Calls replaces all other measurements, unless it is empty.
 	Calls callPlan
-	// AllToAll replaces all other measurements with those of alltoall.go.
-	AllToAll bool
-	// BareConnections is the sum of the connections with which the nodes of bare quic-go start.
-	BareConnections int
 }
 
 // The maximum times for which an event is awaited.
@@ -85,9 +81,6 @@ func runCluster(p plan) (samples, error) {
 			return nil, err
 		}
 		e.library = library
-		if p.AllToAll {
-			return e.results, runAllToAll(e, dir)
-		}
 	}
 	if p.Calls != (callPlan{}) {
 		return e.results, runCalls(e)

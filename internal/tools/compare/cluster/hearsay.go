@@ -17,7 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Bytes that a datagram adds to its envelope (docs/internals/wire-format.md). The counters of a transport do not
+// Bytes that a datagram adds to its envelope (docs/internals/formats.md). The counters of a transport do not
 // include them.
 const (
 	plainFraming  = 5

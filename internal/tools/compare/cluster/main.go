@@ -24,14 +24,9 @@
 //
 // The columns are grpc, udp, jumbo, quic, tcp and bare, and the rows small, medium, large, requests and responses.
 //
-//	go run ./cluster -all-to-all -n 128
-//
-// compares a cluster over QUIC with as many nodes of bare quic-go: their heap after -quiet, and their
-// CPU time when all nodes call all others. Of the other flags, only -rounds applies.
-//
 // # Performance targets
 //
-// The row labels, or the lines below a table, give the targets. Not all of them are reached: see docs/benchmarks/calls.md.
+// The row labels, or the lines below a table, give the targets. Not all of them are reached: see docs/benchmarks/data.md.
 // Targets do not affect the exit code.
 package main
 
@@ -73,7 +68,6 @@ func main() {
 	flag.StringVar(&c.data, "data", "", "write all samples to this JSON `file`")
 	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
 	speed := flag.Bool("speed", false, "only compare calls with gRPC and bare quic-go")
-	allToAll := flag.Bool("all-to-all", false, "compare QUIC with bare quic-go: the heap, and the CPU time when all nodes call all")
 	rows := speedRows
 	flag.Func("row", "beside gRPC, measure only the row with this `name`: small, medium, large, requests or responses", func(name string) error {
 		i := slices.IndexFunc(speedRows, func(r speedRow) bool { return r.name == name })
@@ -106,8 +100,6 @@ func main() {
 		err = profileSpeed(ctx, columns, *profile, *profileFile)
 	case *speed:
 		err = compareSpeed(ctx, columns, rows, c.rounds)
-	case *allToAll:
-		err = c.compareAllToAll(ctx)
 	case *calls:
 		if err = compareCalls(ctx, c.rounds); ctx.Err() == nil {
 			fmt.Println()

@@ -48,11 +48,6 @@ const (
 	smallCall      metric = "small call"
 	largeCall      metric = "large call"
 
-	quietConnections metric = "quiet connections"
-	allToAllTime     metric = "all to all time"
-	allToAllCPU      metric = "all to all CPU"
-	allToAllHeap     metric = "all to all heap"
-
 	starved metric = "starved"
 )
 

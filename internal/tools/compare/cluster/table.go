@@ -25,7 +25,7 @@ func (c variant) String() string {
 
 // hasCertificates reports whether a variant always uses TLS. Such a one has no counterpart in another library.
 func (c variant) hasCertificates() bool {
-	return c.library == nameQUIC || c.library == nameTCP || c.library == nameBare
+	return c.library == nameQUIC || c.library == nameTCP
 }
 
 // variants is the order of the columns, and of the runs in each round.

@@ -1,7 +1,6 @@
 package main
 
 // This file does the work of protoc: it compiles the schema of a subject, and runs the three generators on it as plugins.
-// Only the subject's file and what it imports get code, because all of Temporal's schema would take minutes to compile.
 
 import (
 	"bytes"
@@ -29,9 +28,9 @@ type plugin struct {
 	options []string
 }
 
-// generate writes the code of a subject into the module.
-func generate(ctx context.Context, module string, s subject) error {
-	resolver := protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{s.root}})
+// generate writes the code of a subject into the module. schema is the folder of its file.
+func generate(ctx context.Context, module, schema string, s subject) error {
+	resolver := protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{schema}})
 	compiled, err := (&protocompile.Compiler{Resolver: resolver}).Compile(ctx, s.file)
 	if err != nil {
 		return err

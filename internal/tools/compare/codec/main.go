@@ -1,11 +1,8 @@
-// Command codec compares hearsay's generated code with protobuf-go and vtprotobuf, on the gossip message and on schemas of
-// OpenTelemetry, Temporal and gRPC. It fails unless hearsay is twice as fast as protobuf-go and as fast as vtprotobuf.
+// Command codec compares hearsay's generated code with protobuf-go and vtprotobuf on the gossip message. It fails unless hearsay is
+// twice as fast as protobuf-go and as fast as vtprotobuf. "make compare NAME=codecs" runs it.
 //
-//	make compare NAME=codecs SCHEMAS=DIR
-//
-// The other projects' schemas are not in this repository. DIR has a checkout of each in a subfolder; without DIR, only the
-// gossip message is measured. This command generates the code of the three codecs in a temporary module, and builds and runs
-// a program there. Package turns has what that program does.
+// It generates the code of the three codecs in a temporary module, and builds and runs a program there. Package turns has what
+// that program does.
 package main
 
 import (
@@ -22,7 +19,6 @@ import (
 )
 
 var (
-	schemas  = flag.String("schemas", "", "`folder` with checkouts of "+projects())
 	checkout = flag.String("checkout", "../../..", "`folder` with the version of hearsay to measure")
 	keep     = flag.String("keep", "", "build in this `folder`, and keep the generated code and the program bin/measure")
 	isDryRun = flag.Bool("n", false, "only build the program; use it with -keep")
@@ -50,18 +46,15 @@ func main() {
 }
 
 func run(ctx context.Context, arguments []string) error {
-	subjects, err := findSubjects(*checkout, *schemas)
-	if err != nil {
-		return err
-	}
 	folder := *keep
 	if folder == "" {
+		var err error
 		if folder, err = os.MkdirTemp("", "codec"); err != nil {
 			return err
 		}
 		defer os.RemoveAll(folder)
 	}
-	program, err := build(ctx, folder, *checkout, subjects)
+	program, err := build(ctx, folder, *checkout)
 	if err != nil || *isDryRun {
 		return err
 	}

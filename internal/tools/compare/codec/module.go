@@ -50,7 +50,7 @@ func (s subject) GooglePackage() string  { return packageOf(s.googleFolder(), s.
 func packageOf(folder, file string) string { return path.Join(generatedModule, folder, path.Dir(file)) }
 
 // build writes the module into a folder, and returns the path of its program. It must run in the folder of this module.
-func build(ctx context.Context, folder, checkout string, subjects []subject) (string, error) {
+func build(ctx context.Context, folder, checkout string) (string, error) {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
 		return "", err
@@ -63,7 +63,7 @@ func build(ctx context.Context, folder, checkout string, subjects []subject) (st
 		return "", err
 	}
 	for _, s := range subjects {
-		if err := generate(ctx, folder, s); err != nil {
+		if err := generate(ctx, folder, filepath.Join(checkout, "schema"), s); err != nil {
 			return "", fmt.Errorf("%s: %w", s.file, err)
 		}
 	}

@@ -5,7 +5,7 @@
 // It needs Linux, and the commands ip, unshare and nsenter. It builds etcd itself.
 //
 // Each sample comes from a new cluster of three hosts, which has a network namespace of its own. Clusters of both systems run
-// side by side, and their faults alternate. docs/benchmarks/quorum.md has the method.
+// side by side, and their faults alternate. docs/benchmarks/data.md has the method.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Command faults compares the failure detectors of hearsay and memberlist. Both run unmodified, on a network in
-// memory and in virtual time. docs/benchmarks/failure-detection.md has the method and its limits.
+// memory and in virtual time. docs/benchmarks/membership.md has the method and its limits.
 //
 //	make compare NAME=detector                                   # all tables; fails if hearsay misses a bar
 //	make compare NAME=detector FLAGS='pause -length 4s -n 5,64'  # one scenario

@@ -19,7 +19,7 @@ const (
 	clusterName = "compare"
 	// label is the entry of a member's Metadata that has its state.
 	label = "meta"
-	// framing is the number of bytes before the envelope in a plaintext datagram (docs/internals/wire-format.md).
+	// framing is the number of bytes before the envelope in a plaintext datagram (docs/internals/formats.md).
 	framing = 5
 )
 

@@ -3,9 +3,9 @@
 // Command map measures a sharded.Map with three replicas and a quorum. Each member is a process, and the clients share another.
 // All use loopback, by default without encryption, and keep their files in TMPDIR.
 //
-//	go run ./map compare -h    # beside etcd, and Redis from PATH (compare.go, docs/benchmarks/map.md)
-//	go run ./map service -h    # the same HTTP service on each of the three (service.go, docs/benchmarks/map.md#behind-http)
-//	go run ./map size -h       # the life of a large map on disk (size.go, docs/benchmarks/map.md#a-large-map)
+//	go run ./map compare -h    # beside etcd, and Redis from PATH (compare.go, docs/benchmarks/data.md)
+//	go run ./map service -h    # the same HTTP service on each of the three (service.go, docs/benchmarks/data.md#behind-http)
+//	go run ./map size -h       # the life of a large map on disk (size.go, docs/benchmarks/data.md#a-large-map)
 //
 // All start a cluster (cluster.go) of one system (hearsay.go, etcd.go, redis.go). Members, services and clients are this program
 // again, and take commands from their parent (worker.go, member.go, service_server.go, service_client.go, load.go, pool.go).
