@@ -47,10 +47,8 @@ func TestPagesNamedInSourcesExist(t *testing.T) {
 
 func TestIndexListsEveryPage(t *testing.T) {
 	listed := []string{"docs/README.md"}
-	for _, index := range []string{"docs/README.md", "docs/reference/commands.md"} {
-		for _, target := range localLinks(manual.ReadPage(t, index)) {
-			listed = append(listed, fileOf(target))
-		}
+	for _, target := range localLinks(manual.ReadPage(t, "docs/README.md")) {
+		listed = append(listed, fileOf(target))
 	}
 	for _, file := range manual.Files(t, ".md") {
 		if strings.HasPrefix(file, "docs/") && !slices.Contains(listed, file) {

@@ -10,8 +10,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// readme has what the README prints about its program. Each command is one line for a shell.
-type readme struct {
+const pastebinPage = "examples/pastebin/README.md"
+
+// pastebinSteps has what that page prints. Each command is one line for a shell.
+type pastebinSteps struct {
 	// setup are the blocks from the empty directory to the generated code.
 	setup []manual.Block
 	// startAlone starts the cluster of one, and write and read use it.
@@ -21,42 +23,42 @@ type readme struct {
 	clusterFile                       string
 }
 
-func readREADME(t *testing.T) readme {
+func readPastebinSteps(t *testing.T) pastebinSteps {
 	t.Helper()
-	page := manual.ReadPage(t, "README.md")
+	page := manual.ReadPage(t, pastebinPage)
 	var commands [][]string
 	for _, block := range page.BlocksIn("sh") {
 		commands = append(commands, strings.Split(strings.TrimSpace(block.Code), "\n"))
 	}
-	// The first block runs make, and the second creates the module.
-	if len(commands) != 7 || len(commands[2]) != 2 || len(commands[3]) != 2 || len(commands[5]) != 3 {
-		t.Fatalf("README.md has other commands: adapt this function to %q", commands)
+	// The first block creates the module.
+	if len(commands) != 6 || len(commands[1]) != 2 || len(commands[2]) != 2 || len(commands[4]) != 3 {
+		t.Fatalf("%s has other commands: adapt this function to %q", pastebinPage, commands)
 	}
-	generate := manual.Block{Language: "sh", Code: commands[2][0] + "\n"}
-	return readme{
-		setup:       slices.Concat(page.BlocksIn("sh")[1:2], page.BlocksIn("proto"), page.BlocksIn("go"), []manual.Block{generate}),
-		startAlone:  commands[2][1],
-		write:       commands[3][0],
-		read:        commands[3][1],
-		credentials: commands[4],
-		startThree:  commands[5],
-		useThree:    commands[6],
+	generate := manual.Block{Language: "sh", Code: commands[1][0] + "\n"}
+	return pastebinSteps{
+		setup:       slices.Concat(page.BlocksIn("sh")[:1], page.BlocksIn("proto"), page.BlocksIn("go"), []manual.Block{generate}),
+		startAlone:  commands[1][1],
+		write:       commands[2][0],
+		read:        commands[2][1],
+		credentials: commands[3],
+		startThree:  commands[4],
+		useThree:    commands[5],
 		clusterFile: page.BlocksIn("yaml")[0].Code,
 	}
 }
 
-func TestPastebinMatchesTheREADME(t *testing.T) {
-	wantFilesOfPage(t, "README.md", "examples/pastebin")
-	readREADME(t)
+func TestPastebinMatchesItsPage(t *testing.T) {
+	wantFilesOfPage(t, pastebinPage, "examples/pastebin")
+	readPastebinSteps(t)
 }
 
-// The test follows the README from an empty directory. The text that the cluster of one has stored outlasts its growth to three, and
+// The test follows the page from an empty directory. The text that the cluster of one has stored outlasts its growth to three, and
 // then kills, a partition and a restart of all over each transport. At the end, one member is left, which refuses a write.
-func TestREADME(t *testing.T) {
+func TestPastebin(t *testing.T) {
 	testenv.Long(t)
 	needCommand(t, "curl", "curl")
 	h := newLab(t, 1, lan4).hosts[0]
-	page := readREADME(t)
+	page := readPastebinSteps(t)
 	module, _ := buildTutorial(t, page.setup, "../pastebin", "examples/pastebin")
 	t.Parallel() // only now, because the compiler would starve the agents of other tests
 
