@@ -51,6 +51,11 @@ type (
 //
 // It sees each call once at the caller, however many members that reaches, and once around each run of a handler. That includes calls
 // to the node itself and those of package sharded by key, but not the traffic of hearsay's own libraries.
+//
+// A refusal at the caller matches ErrNotCalled, and one at the receiver arrives as a HandlerError. The methods of a sharded map are
+// "map/" followed by get, put, put-if, create, delete, delete-if, scan, changes or update/NAME. Once a map has applied a write, an error
+// of the receiver's interceptor is ignored. A request of "hearsay map" at an agent arrives twice: with the agent's ID at a member
+// that runs the map, and then with that member's ID at the leaseholder.
 func Intercept(node AnyNode, interceptor Interceptor) error {
 	machine := nodecore.Of(node)
 	switch {

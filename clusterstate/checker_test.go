@@ -24,7 +24,7 @@ var checkerRuns = flag.Int("runs", 40, "runs of the checker")
 const oneYear = 365 * 24 * time.Hour
 
 // The checker runs whole stores on simulated nodes, with writes, waits and faults of networks, processes, disks and clocks.
-// After each change of a store, it checks the guarantees of docs/reference/cluster-state-guarantees.md against a record of all operations.
+// After each change of a store, it checks the guarantees of docs/guides/cluster-state.md against a record of all operations.
 func TestGuaranteesHoldUnderFaults(t *testing.T) {
 	testenv.Long(t)
 	goals := map[string]*sim.Goal{}

@@ -12,18 +12,23 @@
 // Reads are causally consistent. A write overwrites the values that its member has seen, and the field's merge rule
 // chooses among concurrent writes. There are no locks and no compare-and-set.
 //
+// Under MERGE_MAX and MERGE_MIN, a message loses if the field named in "by" is unset. If "expires" names the same field, unset means
+// "never", and counts as the latest time.
+//
 // Writes replicate in the background. [Store.Wait] waits until they are durable, and the node's Leave hands the last
 // ones over to another member.
 //
-// [docs/guides/cluster-state.md] is the guide, and [docs/reference/cluster-state-guarantees.md] states the guarantees and
-// their assumptions. A store runs unchanged on the nodes of package sim; package clusterstatetest waits until they agree.
+// [docs/guides/cluster-state.md] is the guide, with the guarantees and their assumptions. A store runs unchanged on the nodes
+// of package sim; package clusterstatetest waits until they agree.
 //
 // [docs/guides/cluster-state.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/cluster-state.md
-// [docs/reference/cluster-state-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/cluster-state-guarantees.md
 package clusterstate
 
 // The CRDT and its anti-entropy protocol are in internal/ledger, whose package comment defines the data model. This package
-// adds types, locks, timers, calls and the file. docs/internals/state.md has the design.
+// adds types, locks, timers, calls and the file. docs/internals/gossip.md has the design.
+//
+// Peers compare fingerprints of ranges. Version vectors would list every writer in each exchange, and invertible Bloom filters cannot
+// tell a deleted write from an unknown one.
 //
 //	store.go           the Store, its locks, and the path of every write
 //	store_open.go      Open, the handlers of calls, and the timers

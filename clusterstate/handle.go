@@ -136,7 +136,8 @@ func (c *Counter) Get() int64 {
 	return sum
 }
 
-// Add adds an amount, which may be negative.
+// Add adds an amount, which may be negative. It refuses to take the sum beyond an int64, so only concurrent additions can make it
+// wrap around.
 func (c *Counter) Add(amount int64) error { return c.field.add("", amount) }
 
 // Remove resets the sum to 0, like [Counters.Remove].

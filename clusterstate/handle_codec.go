@@ -13,7 +13,7 @@ import (
 )
 
 // This file converts the Go values and map keys of handles (the generated accessors of fields) to the bytes that the store
-// replicates, and back. The encodings are part of the wire and file formats; docs/internals/wire-format.md lists them.
+// replicates, and back. The encodings are part of the wire and file formats; docs/internals/formats.md lists them.
 // Decoders are strict, because the bytes may come from a member with another schema.
 
 // ErrInvalid means that a write was rejected because other members would be unable to decode it. Either a string is

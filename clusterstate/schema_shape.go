@@ -13,7 +13,9 @@ import (
 // shape summarises how a schema defines a field: its types and its merge rule. Members can run different schemas, and the
 // bytes of a value do not reveal its type. So each write stores its encoded shape in the entry (encode), reads skip entries
 // with an incompatible shape (accepts), and schema_audit.go tells the operator (difference).
-// docs/internals/wire-format.md has the encoding.
+// docs/internals/formats.md has the encoding.
+//
+// A hash of the schema would be shorter, but could not tell an added field from a changed one once the writer is gone.
 type shape struct {
 	// key is the class of the map keys, or classNone if the field is not a map.
 	key class

@@ -222,7 +222,7 @@ func (s *Store) tick() {
 	s.report()
 }
 
-// The methods that participants call on each other. docs/internals/wire-format.md describes them.
+// The methods that participants call on each other. docs/internals/formats.md describes them.
 var (
 	syncMethod    = hearsay.NewMethod[clusterstatev1.Request, clusterstatev1.Reply](methodPrefix + "Sync")
 	confirmMethod = hearsay.NewMethod[clusterstatev1.Write, wire.Empty](methodPrefix + "Confirm")

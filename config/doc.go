@@ -66,7 +66,7 @@
 //	node.yaml:6: listen: "n1:7946" is not an IP address with a port: …
 //	environment: HEARSAY_PROBE_INTERVAL: 1 has no unit: write 1s or 1ms
 //
-// [docs/reference/configuration.md] lists all settings and spellings. It is generated from the table that
+// [docs/reference/configuration.md] lists all settings. It is generated from the table that
 // this package uses to read them.
 //
 // [docs/reference/configuration.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/configuration.md

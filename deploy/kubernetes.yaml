@@ -4,7 +4,7 @@
 #   kubectl create secret generic hearsay --from-file=keys
 #
 # For TCP, change the protocol of both gossip ports, and replace -key and its secret with the settings in
-# docs/operate/proxies.md.
+# docs/operate/networks.md#run-behind-a-proxy.
 apiVersion: v1
 kind: Service
 metadata:

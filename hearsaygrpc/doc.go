@@ -27,7 +27,7 @@
 //	server.GracefulStop()
 //	err = errors.Join(err, node.Leave(ctx))
 //
-// [docs/guides/grpc.md] covers failover, stale views and large clusters.
+// [docs/guides/integrations.md#connect-grpc-clients] is the guide.
 //
-// [docs/guides/grpc.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/grpc.md
+// [docs/guides/integrations.md#connect-grpc-clients]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/integrations.md#connect-grpc-clients
 package hearsaygrpc

@@ -31,6 +31,8 @@ func WithKey(ctx context.Context, key []byte) context.Context {
 // WithNearestKey returns a context for a read that any replica of a key may answer, so the result may be stale.
 // The policy "hearsay_owner" sends it to placement.Shards.NearestOwner. If that owner is not connected, the
 // request goes where WithKey would send it.
+//
+// It does not work with sharded services, whose leaseholder serves all requests.
 func WithNearestKey(ctx context.Context, key []byte) context.Context {
 	return context.WithValue(ctx, contextKey{}, route{key: key, isNearest: true})
 }

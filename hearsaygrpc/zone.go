@@ -13,6 +13,8 @@ import (
 //
 // Only available, connected servers are counted. Servers without a zone form one zone. A client whose node has no
 // zone uses all servers.
+//
+// It leaves the zone at a threshold, because gradual spillover would be fair only if clients knew the load of every zone.
 const PolicyZone = "hearsay_zone"
 
 // zonePolicy is PolicyZone.

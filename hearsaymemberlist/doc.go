@@ -7,7 +7,7 @@
 // docs/migrate/memberlist.md explains how to perform, verify and roll back each step.
 //
 // To review the source, begin with standing.go, which says when the program is told of a join or a leave, and with
-// admission.go, which says who gets in. docs/internals/wire-format.md has the formats.
+// admission.go, which says who gets in. docs/internals/formats.md has the formats.
 package hearsaymemberlist
 
 // The files:

@@ -9,7 +9,10 @@
 //
 // The messages have the type checks, the limits and the JSON of those that hearsay generates, and members can mix both kinds.
 // A writer also refuses a message that lacks a required field, even a nil one. Member state and cluster state need hearsay's
-// generator. docs/guides/protobuf.md is the guide.
+// generator. docs/guides/schemas.md#use-existing-protobuf-types is the guide.
+//
+// In JSON, an absent field is null even if it has a default, and an extension has its full name in brackets. JSON has no form for a string
+// that is not UTF-8, or for an Any whose type is outside the message's file and its imports. An export keeps such a value encoded.
 //
 //	declare.go  the constructors
 //	adapter.go  the methods of a generated message, for a proto.Message

@@ -63,7 +63,7 @@ type awaitedMember struct {
 	address netip.AddrPort
 }
 
-// Types of calls. docs/reference/call-guarantees.md describes their guarantees.
+// Types of calls. docs/guides/calls.md describes their guarantees.
 type (
 	// Call is a call of some members, with one result for each. The coordinator changes it until IsOver.
 	//

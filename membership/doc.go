@@ -2,8 +2,8 @@
 // machine.
 //
 // Most programs need only its public types, which package hearsay re-exports: Member,
-// View, Event. Package gossiper drives a Coordinator with a transport and a ticker. The
-// rules of the protocol, with their reasons, are in [docs/internals/protocol.md].
+// View, Event. Package gossiper drives a Coordinator with a transport and a ticker. An
+// overview of the protocol is in [docs/internals/gossip.md].
 //
 // # Driving a coordinator
 //
@@ -38,7 +38,7 @@
 // Config.Validate returns all invalid fields at once. A method that returns an error has
 // changed nothing.
 //
-// [docs/internals/protocol.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/internals/protocol.md
+// [docs/internals/gossip.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/internals/gossip.md
 package membership
 
 // Terms that the files of this package share:

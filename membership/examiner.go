@@ -14,6 +14,8 @@ import (
 // Coordinator.Condition gathers what this node knows about faults, and sends nothing. A checkup (Coordinator.StartCheckup)
 // asks all members for their reports, whose content only the driver understands. Its question is a probe that is padded to
 // a whole datagram.
+//
+// Reports are not member state, because that would take n² bytes and exclude observers.
 type examiner struct {
 	base
 	// report answers the question of another node's checkup. It is nil before AnswerCheckups.

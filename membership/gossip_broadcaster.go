@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// broadcaster spreads updates by gossip (SWIM §4.1; docs/internals/protocol.md). An update is a changed member record, an
+// broadcaster spreads updates by gossip (SWIM §4.1; docs/internals/gossip.md). An update is a changed member record, an
 // accusation (one member's suspicion of another), or a write of member state, for which gossip_state.go has the details. Other parts
 // queue an update with broadcast. It then goes out in three ways, until it has been sent often enough:
 //

@@ -28,7 +28,7 @@ import (
 // A node whose link loses most packets takes steps 4 and 5 without a verdict (linkCheck).
 //
 // Any member can forge a verdict. That costs a refutation, and the shortest delay if the forger also claims that its view
-// has shown the death. It can repeat that after each return (docs/reference/threat-model.md). Only a fault that the node
+// has shown the death. It can repeat that after each return (docs/reference/security.md). Only a fault that the node
 // has observed itself causes a longer delay. An accusation restarts such a delay, up to 120 intervals after the death, and
 // new endpoints shorten it.
 //

@@ -9,7 +9,7 @@ import (
 )
 
 // stateRelay replicates member state: the fields that each member, their "owner", publishes about itself. Every node holds a copy
-// of every member's state. See docs/internals/state.md.
+// of every member's state. See docs/internals/gossip.md.
 //
 // The owner numbers its writes with rising versions, anew after each restart. A "delta" carries the writes in a range of versions,
 // and also announces the latest version that its sender knows. A copy is complete up to its "contiguous version". If a later version

@@ -16,6 +16,8 @@ import (
 //
 // Spans are named after the method. They do not have the key of a call, which may be personal data, nor the text of an
 // error, which may quote a key. A failed span has the attribute error.type, such as "no_answer".
+//
+// Baggage above 3 KiB is dropped, so that a client cannot make calls fail. The code of an error is in the attribute hearsay.error_code.
 func Trace(provider trace.TracerProvider, propagator propagation.TextMapPropagator) hearsay.Interceptor {
 	if propagator == nil {
 		propagator = propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})

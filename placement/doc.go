@@ -25,14 +25,14 @@
 //
 // A shard's first owner then asks the group for its lease, and holds it while it reaches most voters. A process can be
 // paused between checking its lease and writing, so send the fencing token with every write.
-// [docs/reference/placement-guarantees.md] has the assumptions. To elect a leader, use quorum.Group.Lead.
+// [docs/guides/sharding.md] has the assumptions. To elect a leader, use quorum.Group.Lead.
 //
 // Without Config.Quorum, a placement has owners but no leaseholders. Asking it for a lease raises a finding.
 //
 // # Moving data
 //
 // Package placement/sharded replicates data and routes requests for you. To move data yourself, set Config.Handover,
-// follow [Shards.Changes], and call [Shards.SetReady] when a shard is loaded. [docs/guides/placement.md] describes the steps.
+// follow [Shards.Changes], and call [Shards.SetReady] when a shard is loaded. [docs/guides/sharding.md] describes the steps.
 //
 // To stop a member, call hearsay.Node.Drain, which waits for others to take over its shards, and then Leave.
 //
@@ -41,8 +41,7 @@
 // [Start] also accepts a node from package sim. Package placementtest detects conflicting owners and overlapping leases
 // in such simulations.
 //
-// [docs/reference/placement-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/placement-guarantees.md
-// [docs/guides/placement.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/placement.md
+// [docs/guides/sharding.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharding.md
 package placement
 
 // The files, in an order for reading:

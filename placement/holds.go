@@ -7,7 +7,7 @@ package placement
 func (s *Shards) HasLeases() bool { return s.lease != nil }
 
 // Holds reports whether this node holds the lease on a key's shard. At most one member does at any time, even across
-// pauses and partitions, under the assumptions in docs/reference/placement-guarantees.md. A process can still be
+// pauses and partitions, under the assumptions in docs/guides/sharding.md. A process can still be
 // paused between the check and its next action; Shards.Fence protects against that.
 //
 // Only a placement with Config.Quorum has leases. Without it, the first call of Holds, HoldsShard, Fence or Promise

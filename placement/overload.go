@@ -90,7 +90,7 @@ func explainZone(own, largest string) (cause, remedy string) {
 		return "it has no zone, which counts as a small one", fmt.Sprintf("restart it with the setting zone, such as %q", largest)
 	case largest == "":
 		return fmt.Sprintf("its zone %q is far smaller than the group of members without one", own),
-			"remove its setting zone, or give all members one, with the steps in docs/operate/zones.md"
+			"remove its setting zone, or give all members one, with the steps in docs/operate/production.md#introduce-zones"
 	}
 	return fmt.Sprintf("its zone %q is far smaller than %q", own, largest),
 		"correct its setting zone if that is misspelled, or start more members in that zone"

@@ -10,7 +10,7 @@ import (
 
 // This file has the hash functions of the placement algorithm: from a key to its shard, and from a member and a shard to
 // a pseudorandom distance. assign.go gives each shard to the nearest members that have capacity.
-// docs/internals/placement.md specifies both.
+// placement/testdata/README.md specifies both.
 
 // ruleVersion is the version of the rule that computes the owners: this file and assign.go.
 // It is part of the epoch. Any change of a result requires a new version.

@@ -19,7 +19,7 @@
 // A client calls StartClient. Its node may be an observer.
 //
 // Package gateway lets a node without an actor system take part in the gossip of protoactor-go.
-// [docs/guides/protoactor.md] describes how the provider behaves under faults.
+// [docs/guides/integrations.md] describes how the provider behaves under faults.
 //
-// [docs/guides/protoactor.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/protoactor.md
+// [docs/guides/integrations.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/integrations.md
 package protoactor

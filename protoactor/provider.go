@@ -20,6 +20,10 @@ import (
 const Label = system.Label
 
 // Provider implements cluster.ClusterProvider for one cluster.Cluster. Its methods are safe for concurrent use.
+//
+// protoactor-go blocks the ID of an actor system that has gone away for good. So the provider lists a returning member as ID~2, then
+// as ID~3, and disables HeartbeatExpiration. Members can disagree on the suffix. After a partition, the minority receives actors again
+// only after a delay, so that a flapping link does not keep moving them. Actor clusters with different names can share one hearsay cluster.
 type Provider struct {
 	node *hearsay.Node
 

@@ -59,7 +59,7 @@ func TestClientShutsDown(t *testing.T) {
 	}
 }
 
-// docs/guides/protoactor.md recommends resubscribing periodically with one PID.
+// docs/guides/integrations.md recommends resubscribing periodically with one PID.
 func TestSubscribingAgainHelpsAfterAReturn(t *testing.T) {
 	testenv.Kernel(t)
 	w := newWorld(t)

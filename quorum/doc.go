@@ -11,11 +11,11 @@
 //
 // A cluster has one group. It chooses up to five voters across zones, and replaces those that fail. It works while most
 // voters reach each other. Give the node a data directory, so that the group also outlasts a restart of most voters at once.
-// [docs/reference/quorum-guarantees.md] has the guarantees and their assumptions.
+// [docs/guides/leader-election.md] has the guarantees and their assumptions.
 //
 // A group runs unchanged on the nodes of package sim, with its file on a simulated disk.
 //
-// [docs/reference/quorum-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/quorum-guarantees.md
+// [docs/guides/leader-election.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/leader-election.md
 package quorum
 
 // # Terms

@@ -5,19 +5,22 @@
 // stored or replayed, and publishing never waits.
 //
 // Declare a [Topic] with [New] or in the schema, and use it with a real or simulated node. The manual has a guide,
-// [docs/guides/topics.md], and the assumptions of the guarantee, [docs/reference/topic-guarantees.md].
+// [docs/guides/topics.md], with the assumptions of the guarantee.
 //
 // [docs/guides/topics.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/topics.md
-// [docs/reference/topic-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/topic-guarantees.md
 package topic
 
-// docs/internals/calls.md explains the protocol. Its terms:
+// docs/internals/gossip.md explains the protocol. Its terms:
 //
 //   - An outbox has a sender's numbered messages of one topic, and a cursor is one subscriber's position in it.
 //   - The floor is the number of the last message that an outbox has discarded, whether acknowledged or given up.
 //   - A process is quiet until it opens its first publisher. Its record says so, and its end causes no notice.
 //   - A farewell is the last state that a leaving member gossips, with its final floors.
 //   - A sighting is a member's report of a short-lived process, which a subscriber may never have seen.
+//
+// "No silent loss" has two limits after a partition. If no member of the other side returns, a subscriber gets notices only for the
+// publishers that it knew before, and only until they are forgotten. If the partition outlasts the retention of dead members, the
+// subscriber must have known one of those that return, or the other side must still list the sender.
 //
 // The files:
 //

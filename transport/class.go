@@ -3,6 +3,7 @@ package transport
 import "github.com/hearsay-gossip/hearsay/internal/data/traffic"
 
 // Class tells a transport what an envelope is for, so that it need not read the envelope. A transport may treat all classes alike.
+// A class gives no priority: a probe that overtook many datagrams would advance the replay window, and cause them to be dropped.
 type Class = traffic.Class
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// This file has the code of docs/guides/protobuf.md.
+// This file has the code of docs/guides/schemas.md#use-existing-protobuf-types.
 
 var (
 	orderMap    = hearsayproto.DeclareMap[shoppb.Order]("orders")

@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,12 +13,14 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/app"
 	pb "github.com/hearsay-gossip/hearsay/docs/snippets/internal/gen"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire/wirejson"
 )
 
 // This file has the code of docs/guides/sharded-map.md.
@@ -52,13 +55,7 @@ func isLoggedIn(ctx context.Context, sessions *sharded.Map[Session], token strin
 }
 
 func logInAll(ctx context.Context, sessions *sharded.Map[Session], byToken map[string]*Session) error {
-	err := sessions.PutMany(ctx, byToken, 24*time.Hour)
-	if failed, ok := errors.AsType[sharded.KeyErrors](err); ok {
-		for token, err := range failed {
-			log.Printf("%s may not be logged in: %v", byToken[token].Value, err)
-		}
-	}
-	return err
+	return sessions.PutMany(ctx, byToken, 24*time.Hour)
 }
 
 func logOutEverywhere(ctx context.Context, sessions *sharded.Map[Session], user string) error {
@@ -95,15 +92,30 @@ func tokensOf(ctx context.Context, sessions *sharded.Map[Session], tenant, after
 	return tokens, nil
 }
 
-// onLogOut calls a function for each session of a tenant that is deleted or expires, until ctx ends.
-func onLogOut(ctx context.Context, sessions *sharded.Map[Session], tenant string, tell func(token string)) {
-	for change, err := range sessions.Changes(ctx, tenant+"/") {
+func sessionRoutes(node hearsay.AnyNode, sessions *sharded.Map[Session]) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /sessions/{token}", app.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		session, err := sessions.Get(r.Context(), r.PathValue("token"))
 		if err != nil {
-			log.Printf("some changes are delayed: %v", err)
-		} else if change.Removed {
-			tell(change.Key)
+			return err
 		}
-	}
+		text, err := wirejson.Marshal(session)
+		if err == nil {
+			_, err = w.Write(text)
+		}
+		return err
+	}))
+	mux.HandleFunc("GET /logouts/{tenant}", func(w http.ResponseWriter, r *http.Request) {
+		app.ServeEvents(node, w, r, func(ctx context.Context, send func(app.Event) error) error {
+			for change, err := range sessions.Changes(ctx, r.PathValue("tenant")+"/") {
+				if err == nil && change.Removed {
+					_ = send(app.Event{Data: change.Key}) // a failure ends ctx, and so the loop
+				}
+			}
+			return nil
+		})
+	})
+	return mux
 }
 
 func stopSessions(ctx context.Context, node hearsay.AnyNode, store io.Closer) error {
@@ -169,8 +181,9 @@ func TestSessionsOfATenant(t *testing.T) {
 	testenv.Long(t)
 	s, ctx := startSite(t), context.Background()
 	a, b := s.Node("n0"), s.Node("n1")
-	var tokens, ended []string
-	b.Go(func() { onLogOut(ctx, s.maps[b], "acme", func(token string) { ended = append(ended, token) }) })
+	var tokens []string
+	routes, logouts, session := sessionRoutes(b, s.maps[b]), httptest.NewRecorder(), httptest.NewRecorder()
+	b.Go(func() { routes.ServeHTTP(logouts, httptest.NewRequest("GET", "/logouts/acme", nil)) })
 	s.must(s.on(a, func() (err error) {
 		err = logInAll(ctx, s.maps[a], map[string]*Session{"acme/1": {}, "acme/2": {}, "acme/3": {}, "other/1": {}})
 		if err = errors.Join(err, rename(ctx, s.maps[a], "acme/2", "ada"), rename(ctx, s.maps[a], "other/1", "ada")); err == nil {
@@ -178,10 +191,13 @@ func TestSessionsOfATenant(t *testing.T) {
 		}
 		return err
 	}))
-	s.must(s.Run(time.Second))
+	b.Go(func() { routes.ServeHTTP(session, httptest.NewRequest("GET", "/sessions/acme%2F2", nil)) })
+	if s.must(s.Run(time.Second)); session.Body.String() != `{"value":"ada"}` {
+		t.Errorf("the session is %q", session.Body)
+	}
 	s.must(s.on(a, func() error { return logOutEverywhere(ctx, s.maps[a], "ada") }))
-	if s.must(s.Run(time.Second)); !slices.Equal(tokens, []string{"acme/2", "acme/3"}) || !slices.Equal(ended, []string{"acme/2"}) {
-		t.Errorf("the page has %q, and %q have ended", tokens, ended)
+	if s.must(s.Run(time.Second)); !slices.Equal(tokens, []string{"acme/2", "acme/3"}) || logouts.Body.String() != "data: acme/2\n\n" {
+		t.Errorf("the page has %q, and %q have ended", tokens, logouts.Body)
 	}
 }
 

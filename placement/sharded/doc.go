@@ -25,7 +25,7 @@
 //	…
 //	err = errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
 //
-// Alternatively, define a typed [Method], which needs no HTTP server. [docs/guides/sharded-services.md] builds a
+// Alternatively, define a typed [Method], which needs no HTTP server. [docs/guides/sharding.md] builds a
 // service step by step.
 //
 // # Guarantees
@@ -47,7 +47,7 @@
 // Package shardedtest checks the guarantees under random faults.
 //
 // [docs/guides/sharded-map.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-map.md
-// [docs/guides/sharded-services.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-services.md
+// [docs/guides/sharding.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharding.md
 // [docs/reference/sharded-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/sharded-guarantees.md
 package sharded
 

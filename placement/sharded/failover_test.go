@@ -18,7 +18,7 @@ var failoverRuns = flag.Int("failover-runs", 5, "number of runs for each row of 
 // failoverStages are the events that measureFailover times, all counted from the fault.
 var failoverStages = []string{"old lease expired", "owner changed", "new lease acquired", "read served"}
 
-// The log of this test is the source of the failover times in docs/benchmarks/quorum.md.
+// The log of this test is the source of the failover times in docs/benchmarks/data.md.
 func TestFailoverTimes(t *testing.T) {
 	testenv.Long(t)
 	crash := func(_ *cartShop, leaseholder, _ *sim.Node) { leaseholder.Crash() }

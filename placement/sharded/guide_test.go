@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file has the code of docs/guides/sharded-services.md and sharded-http.md.
+// This file has the code of docs/guides/sharding.md and sharded-http.md.
 
 type cartStore struct{ carts sync.Map }
 

@@ -16,7 +16,8 @@ import "net/http"
 // The request travels as a call, so the node's transport encrypts it. The handler sees the client's request, including
 // RemoteAddr, Host and TLS certificates, but not its context values. Outer middleware runs again on the leaseholder, with
 // the headers that its first run has left. It may parse a form, as FormValue does, but must restore the body if it reads it in any
-// other way.
+// other way. If the second run rejects the request, a read gets 503 and a write 504. Its response headers replace those of the
+// same name from the first run.
 //
 // The handler's context ends after Config.Timeout, or when the client has gone. If the handler returns after that, or panics,
 // its response is dropped, and its key is put back as it was.

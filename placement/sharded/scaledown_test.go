@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// The steps are those of "Scale down" in docs/operate/quorum.md. A simulation cannot change its seeds, so only the last
+// The steps are those of "Shrink the cluster" in docs/operate/recovery.md. A simulation cannot change its seeds, so only the last
 // member is one.
 func TestScaleDownToOneMember(t *testing.T) {
 	testenv.Slow(t)

@@ -24,4 +24,6 @@
 //   - Actor systems send a new member all values in one gRPC message, so keep the total below 4 MiB.
 //   - Values are versioned by the writer's clock. If a member restarts with its clock behind its last write, actor
 //     systems ignore its updates to those keys until the clock catches up.
+//   - After a broken connection, a gateway takes a new ID, so that actor systems send everything again. They see that as a
+//     change of the topology.
 package gateway

@@ -72,4 +72,7 @@
 // A hello has flags, the lowest and the highest wire version (a byte each), the dialling port (2) and a session number (8).
 // Four texts follow, each behind its length in one byte: cluster, node ID, dialled address and claimed address.
 // The flags are 1 for the second socket, 2 for a claim that a peer has reached, 4 for a grant, and 8 for a test of the address.
+//
+// Shared keys are not supported. Go's TLS has no external pre-shared keys, and deriving certificates from a key would be a cryptographic
+// construction of our own.
 package tcp

@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
-// Log messages. docs/reference/log-messages.md explains them.
+// Log messages.
 const (
 	speaksHTTP      = "handshake refused: the peer speaks HTTP"
 	speaksPlaintext = "handshake refused: the peer speaks plaintext, and this node TLS"

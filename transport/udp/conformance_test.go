@@ -138,7 +138,7 @@ func TestConformanceOnKernelSockets(t *testing.T) {
 }
 
 // inject sends datagrams to target that it must drop for the given cause. It reports
-// false if that cause is not possible. docs/internals/wire-format.md describes the bytes that it
+// false if that cause is not possible. docs/internals/formats.md describes the bytes that it
 // changes.
 func inject(t testing.TB, sender net.PacketConn, target transport.Transport, local transport.LocalNode, format frame.Format, cause transport.DropCause) bool {
 	envelope := transporttest.ProbeEnvelope("forger", 1).AppendTo(nil)

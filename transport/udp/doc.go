@@ -79,7 +79,7 @@
 //
 // # Format
 //
-// [docs/internals/wire-format.md] describes a datagram byte by byte. The header of a plaintext datagram
+// [docs/internals/formats.md] describes a datagram byte by byte. The header of a plaintext datagram
 // has 5 bytes: the wire version with flags, and a tag of the cluster. Sealing adds 33
 // bytes: a part of the key's ID, a session ID, a counter, and an authentication tag.
 //
@@ -166,5 +166,5 @@
 // transport logs a warning if the system grants less than requested (on Linux, see
 // net.core.rmem_max).
 //
-// [docs/internals/wire-format.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/internals/wire-format.md
+// [docs/internals/formats.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/internals/formats.md
 package udp

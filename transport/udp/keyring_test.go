@@ -221,7 +221,7 @@ func TestKeyringChangesWhileDatagramsAreSealed(t *testing.T) {
 	})
 	nonces := map[string]bool{}
 	for datagram := range datagrams {
-		nonces[string(datagram[5:22])] = true // with the key and the session (docs/internals/wire-format.md)
+		nonces[string(datagram[5:22])] = true // with the key and the session (docs/internals/formats.md)
 		if _, _, cause, ok := receiver.Open(datagram); !ok {
 			t.Errorf("a datagram was dropped: %v", cause)
 		}

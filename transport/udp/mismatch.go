@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 )
 
-// Log messages about peers with another configuration. docs/reference/log-messages.md explains them.
+// Log messages about peers with another configuration.
 const (
 	otherCluster      = "datagrams dropped: they come from another cluster or program"
 	otherVersion      = "datagrams dropped: this node does not support their wire version"

@@ -15,7 +15,7 @@ import (
 )
 
 // replayWindow is the number of datagrams in which a late datagram is still accepted
-// (docs/internals/wire-format.md).
+// (docs/internals/formats.md).
 const replayWindow = 960
 
 // receiveModel contains a receiver, members that send to it, and a simple model of
@@ -55,7 +55,7 @@ func (m *receiveModel) restartReceiver(t rapid.TB) {
 	m.highest, m.accepted = map[uint64]uint64{}, map[int]bool{}
 }
 
-// send makes a member seal an envelope. docs/internals/wire-format.md has the offsets of the header.
+// send makes a member seal an envelope. docs/internals/formats.md has the offsets of the header.
 func (m *receiveModel) send(from *member) {
 	m.sequence++
 	envelope := transporttest.ProbeEnvelope("b", m.sequence)

@@ -30,7 +30,7 @@ func (f *Facts) findWhyNotJoined(l *findings) {
 	case len(f.Awaited) > 0: // as after a stop of all
 		problem = "it waits for one of the members of its last run (" + List(f.Awaited) + "), and " + problem
 		remedy = "start them; if they are running, run hearsay doctor there; " +
-			"if they are gone for good, start this node alone, with the steps in docs/operate/bootstrap.md"
+			"if they are gone for good, start this node alone, with the steps in docs/operate/production.md#start-a-node-alone"
 	case f.Advertised.IsValid():
 		remedy += "; only if no other node is running, bootstrap the cluster on that node: " + JoinCommand(f.Advertised)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// The times in this file are literals, because docs/operate/deploy.md promises them.
+// The times in this file are literals, because docs/operate/maintenance.md promises them.
 
 // addPart adds a part whose need the test can change.
 func (n *fakeNode) addPart(first nodeapi.Need) *nodeapi.Need {

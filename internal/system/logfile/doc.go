@@ -1,5 +1,5 @@
 // Package logfile keeps the deltas of cluster state, the quorum or a disk store in a file, or in memory for simulations.
-// docs/internals/file-formats.md has the format.
+// docs/internals/formats.md has the format.
 //
 // A log only grows at its end, until [Log.Replace] renames a new file over it. So each prefix is an earlier state, and so
 // is a copy that was read from the beginning to the end. The exception is a copy that has read a part of an incomplete

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// dependency is another module, with the folders that may use it. docs/dependencies.md has the reasons.
+// dependency is another module, with the folders that may use it. ARCHITECTURE.md has the reasons.
 type dependency struct {
 	module string
 	// importers may import it, and so may their tests.

@@ -75,7 +75,7 @@ func testGatewayUpgrade(c *cluster, released, today version) {
 }
 
 // testUpgradeFromHTTPS upgrades a service in memory that only HTTPS encrypts. A member that is upgraded at once must halt the rollout.
-// The transport then gets its key in the steps of docs/operate/switch-transport.md, and one more restart ends the replication by HTTPS.
+// The transport then gets its key in the steps of docs/operate/networks.md#switch-the-transport, and one more restart ends the replication by HTTPS.
 func testUpgradeFromHTTPS(c *cluster, released, today version) {
 	encrypted := string(readFile(c.t, c.file()))
 	configure := func(keys string) {

@@ -213,7 +213,7 @@ func TestReplacedAuthorityIsNoLongerTrusted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// These are the steps of docs/operate/certificates.md: trust both authorities, replace all
+		// These are the steps of docs/operate/keys.md: trust both authorities, replace all
 		// certificates, trust only the new authority.
 		next := newAuthority(t, clusterName)
 		s.trust(before, next)

@@ -66,7 +66,7 @@ func TestLogsNameMistakeInConfiguration(t *testing.T) {
 	}
 }
 
-// A plaintext cluster becomes a sealed one by rolling restarts, as docs/operate/switch-transport.md describes.
+// A plaintext cluster becomes a sealed one by rolling restarts, as docs/operate/networks.md#switch-the-transport describes.
 func TestPlaintextClusterBecomesSealed(t *testing.T) { testenv.Virtual(t, testBecomesSealed) }
 
 func testBecomesSealed(t *testing.T) {

@@ -5,7 +5,7 @@
 // A package lists its mechanisms in the file mechanisms.txt, with a paragraph for each:
 //
 //	name: topic: expiry
-//	guarantee: docs/reference/topic-guarantees.md No silent loss
+//	guarantee: docs/guides/topics.md No silent loss
 //	func: outbox.expire
 //	off: return
 //	test: TestSimulatedBlockedLinkGivesANoticeForTheLastMessage

@@ -17,5 +17,5 @@
 //   - Backing off: in a mass start over connections, a seed has said that it is busy. The node waits for that seed.
 //
 // A "period" in a name is one probe interval. A node's partners are its overlay peers, the few members with which it gossips
-// over connections, and a greeting is the first probe to a future partner. See also docs/internals/protocol.md.
+// over connections, and a greeting is the first probe to a future partner. See also docs/internals/gossip.md.
 package pace

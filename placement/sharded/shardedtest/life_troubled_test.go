@@ -47,7 +47,7 @@ func (l *life) playTroubledDeployments() {
 	}
 }
 
-// rollout is one deployment of a service on disk that meets faults at any moment. It follows docs/operate/deploy.md to the letter:
+// rollout is one deployment of a service on disk that meets faults at any moment. It follows docs/operate/maintenance.md to the letter:
 // it goes on when a new member is ready, and discards a volume when the survivors allow it. It sees no result of a stop, as in
 // Kubernetes. If it halts, it starts the members again whose volumes it has kept.
 //

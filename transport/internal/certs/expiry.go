@@ -27,7 +27,7 @@ const maxAuthorityNotice = 90 * 24 * time.Hour
 
 // replaceAuthority is the remedy for an authority that expires.
 const replaceAuthority = "renew or replace the CA on all nodes, as described in " +
-	"https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/certificates.md#replace-the-ca; a new certificate from the same CA does not help"
+	"https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/keys.md#replace-the-ca; a new certificate from the same CA does not help"
 
 // expiriesOf returns the ends in a verified chain, the earliest first. It omits the node's own certificate
 // if an authority ends no later, because renewing it would not help.

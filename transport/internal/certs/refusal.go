@@ -2,7 +2,7 @@ package certs
 
 import "github.com/hearsay-gossip/hearsay/transport"
 
-// Log messages about refused handshakes. docs/reference/log-messages.md explains them.
+// Log messages about refused handshakes.
 const (
 	OtherCluster  = "handshake refused: the peer belongs to another cluster"
 	RefusedPeer   = "handshake refused: the peer's certificate or wire version is not accepted"

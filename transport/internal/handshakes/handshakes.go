@@ -9,8 +9,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/rate"
 )
 
-// Limits of incoming handshakes in progress. Each one takes about 60 KiB. docs/internals/transports.md
-// gives the reasons.
+// Limits of incoming handshakes in progress. Each one takes about 60 KiB. Each kind of client has its own
+// limit, so that strangers cannot lock out members.
 const (
 	// maxUnproven is the number of handshakes whose clients have not proven their
 	// addresses. From then on, each further client must do so.

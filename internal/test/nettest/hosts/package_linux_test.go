@@ -59,8 +59,8 @@ func TestPackage(t *testing.T) {
 	first.do("sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict -this-host")
 	first.do("! sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict -metrics :81")
 
-	first.host.write("update-haproxy", block("agent/load-balancers.md", "#!/bin/sh"), 0o755)
-	first.host.write("haproxy.yaml", "agent: {on_event: ["+documented(t, "docs/agent/load-balancers.md", `-on-event ('.*')`)+"]}", 0o644)
+	first.host.write("update-haproxy", block("agent/services.md", "#!/bin/sh"), 0o755)
+	first.host.write("haproxy.yaml", "agent: {on_event: ["+documented(t, "docs/agent/services.md", `-on-event ('.*')`)+"]}", 0o644)
 	first.do(`cp update-haproxy /usr/local/bin; cp haproxy.yaml /etc/hearsay; cd /etc/haproxy; { cat haproxy.cfg; printf 'listen web\n bind :80\n'; } >base.cfg`)
 	first.do(block(manual, "apt-get install -y polkitd"))
 	const isInHAProxy = "grep 10.77.0.3:8080 /etc/haproxy/haproxy.cfg"
@@ -90,7 +90,7 @@ func TestPackage(t *testing.T) {
 	}
 
 	// One socket has a group of the user, and the other one a group of the unit.
-	first.do(`groupadd app; groupadd monitoring; ` + documented(t, "docs/agent/access.md", "`(usermod .*?)`") + `
+	first.do(`groupadd app; groupadd monitoring; ` + documented(t, "docs/agent/http-api.md", "`(usermod .*?)`") + `
 printf '[Service]\nSupplementaryGroups=monitoring\n' >/etc/systemd/system/hearsay.service.d/groups.conf
 echo 'agent: {admin_group: app, read_only: "unix:///run/hearsay/read.sock", read_only_group: monitoring}' >/etc/hearsay/groups.yaml
 systemctl daemon-reload; systemctl restart hearsay
