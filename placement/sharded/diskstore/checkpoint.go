@@ -22,6 +22,8 @@ type checkpointer struct {
 	changed sync.Cond
 	// log is the log to copy, or nil after a complete checkpoint. Nothing else changes the log meanwhile.
 	log *wal
+	// logBytes is the size of log.
+	logBytes int64
 	// copied is the fraction of the log that has reached the database, from 0 to 1.
 	copied float64
 	// err is the error that has paused the checkpoint until resume.
@@ -51,8 +53,19 @@ func (c *checkpointer) start(log *wal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.log = log
+	c.logBytes = log.file.Size()
 	c.copied = 0
 	c.wake()
+}
+
+// uncopiedBytes returns about how much of the log has not reached the database.
+func (c *checkpointer) uncopiedBytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.log == nil {
+		return 0
+	}
+	return int64(float64(c.logBytes) * (1 - c.copied))
 }
 
 // resume continues a checkpoint that has failed, since the disk may have recovered.

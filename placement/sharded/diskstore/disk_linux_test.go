@@ -134,3 +134,25 @@ func TestCompactionWaitsForRoom(t *testing.T) {
 		must(t, errors.Join(readAll(t, s, values), s.Close()))
 	})
 }
+
+// A member on standby drops its replicas when the others seem to have deleted data.
+func TestUsedSpaceDoesNotFallDuringACheckpoint(t *testing.T) {
+	s := open(t, t.TempDir())
+	e := engineOf(s)
+	must(t, write(s, sized(10, 100_000)))
+	awaitBackground(e)
+	before := e.space().Used
+	must(t, e.database.update(func(*writeTx) error { // the checkpoint waits for this transaction
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.rotate()
+		if during := e.space().Used; during < before {
+			t.Errorf("the store takes %d bytes before its checkpoint, and %d during it", before, during)
+		}
+		return nil
+	}))
+	awaitBackground(e)
+	if after := e.space().Used; after > before*3/2 {
+		t.Errorf("the store takes %d bytes before its checkpoint, and %d after it", before, after)
+	}
+}
