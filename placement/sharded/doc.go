@@ -32,7 +32,7 @@
 //
 // Operations on a key are linearizable, and a write is confirmed once every replica has it that is in sync, which means that it has
 // all earlier writes. The quorum that runs on the node records which those are.
-// [docs/reference/sharded-guarantees.md] lists the assumptions and exceptions. In short:
+// [docs/guides/sharded-map.md] lists the assumptions and exceptions. In short:
 //
 //   - Stopping a member with hearsay.Node.Drain loses no data and fails no requests.
 //   - A shard has three replicas by default, so a single crash loses no data. Requests wait for the failover.
@@ -48,7 +48,6 @@
 //
 // [docs/guides/sharded-map.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-map.md
 // [docs/guides/sharding.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharding.md
-// [docs/reference/sharded-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/sharded-guarantees.md
 package sharded
 
 // # Terms
