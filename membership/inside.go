@@ -26,8 +26,12 @@ func (in inside) AwaitSeeds(now Instant) {
 	in.c.lifecycle.replaceSeeds(nil)
 }
 
-// Unmet returns the members of the node's previous process that this one has not heard of, and that no operator has given up.
-func (in inside) Unmet() []string { return in.c.saved.unmet }
+// AwaitUnmet returns the members of the node's earlier processes that this one has not heard of, and that no operator has given up.
+// The node then passes them on to its next process, until it has found its quorum.
+func (in inside) AwaitUnmet() []string {
+	in.c.saved.seeksQuorum = true
+	return in.c.saved.unmet
+}
 
 // StartQuiet marks a node that publishes to no topic, so that subscribers can ignore its crash. The driver calls it before the node
 // has a record. The mark is in the record, because members without topics need it too, and because nobody passes on the state of a

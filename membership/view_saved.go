@@ -19,13 +19,15 @@ type Run struct {
 	Members []string
 	// Outlivers has the IDs of the members that were still there when the node left. It is empty if it has not left.
 	Outlivers []string
+	// Unmet has the IDs of members from earlier runs that the node has not heard of again, and that may have a quorum.
+	Unmet []string
 }
 
 const (
 	// maxRunMembers limits Run.Members to as many peers as Rejoin takes addresses, and the node itself.
 	maxRunMembers = maxRejoinAddresses + 1
-	// maxOutlivers limits Run.Outlivers, which grows if a node leaves again while it still waits for its earlier outlivers.
-	maxOutlivers = 2 * maxRunMembers
+	// maxMissed limits Run.Outlivers and Run.Unmet, which grow if a node stops again while it still waits for earlier members.
+	maxMissed = 2 * maxRunMembers
 	// lingerPeriods is the number of probe intervals for which a dead member stays in Run.Members.
 	lingerPeriods = 60
 )
@@ -40,8 +42,10 @@ type savedMembership struct {
 	// last is the Run of the previous process, without the members that an operator has forgotten since. With a state file that
 	// has only addresses, it is empty.
 	last Run
-	// unmet has those of last.Members that this process has never had in its table. Only an operator removes others.
+	// unmet has those of last.Members and last.Unmet that this process has never had in its table. Only an operator removes others.
 	unmet []string
+	// seeksQuorum is true once this process has run a quorum without belonging to a group.
+	seeksQuorum bool
 	// addresses are the saved addresses of the other members, from Coordinator.Rejoin.
 	addresses []netip.AddrPort
 	// until is when the wait for the saved members expires, or 0 if nothing was saved.
@@ -61,9 +65,11 @@ type savedMembership struct {
 // Import, and save each new result of Run.
 func (c *Coordinator) RememberRun(now Instant, last Run) {
 	c.begin(now)
-	last = Run{firstOf(sortedSet(last.Members, nil), maxRunMembers), firstOf(sortedSet(last.Outlivers, nil), maxOutlivers)}
+	last.Members = firstOf(sortedSet(last.Members, nil), maxRunMembers)
+	last.Outlivers = firstOf(sortedSet(last.Outlivers, nil), maxMissed)
+	last.Unmet = firstOf(sortedSet(last.Unmet, nil), maxMissed)
 	c.saved.last = last
-	c.saved.unmet = slices.Clone(last.Members)
+	c.saved.unmet = sortedSet(last.Members, last.Unmet)
 	c.saved.next = &last
 	if len(last.Members)+len(last.Outlivers) > 0 {
 		c.saved.beginWait()
@@ -130,7 +136,7 @@ func (s *savedMembership) step() {
 	case s.stage == stageLeaving:
 		s.noteOutlivers() // further members may have joined since the leave began
 	case s.stage == stageUp && !s.isWaiting():
-		s.setNext(Run{Members: s.nextMembers()})
+		s.setNext(Run{Members: s.nextMembers(), Unmet: s.nextUnmet()})
 	default:
 		return
 	}
@@ -140,7 +146,8 @@ func (s *savedMembership) step() {
 
 // setNext replaces next if run differs.
 func (s *savedMembership) setNext(run Run) {
-	if !slices.Equal(run.Members, s.next.Members) || !slices.Equal(run.Outlivers, s.next.Outlivers) {
+	if !slices.Equal(run.Members, s.next.Members) || !slices.Equal(run.Outlivers, s.next.Outlivers) ||
+		!slices.Equal(run.Unmet, s.next.Unmet) {
 		s.next = &run
 	}
 }
@@ -152,7 +159,7 @@ func (s *savedMembership) noteOutlivers() {
 		return
 	}
 	others := slices.DeleteFunc(s.stayingMembers(), func(id string) bool { return id == s.cfg.ID })
-	s.setNext(Run{s.next.Members, firstOf(sortedSet(others, s.next.Outlivers), maxOutlivers)})
+	s.setNext(Run{s.next.Members, firstOf(sortedSet(others, s.next.Outlivers), maxMissed), s.next.Unmet})
 }
 
 // stayingMembers returns the sorted IDs of the first maxRunMembers live members that are not leaving.
@@ -180,6 +187,16 @@ func (s *savedMembership) nextMembers() []string {
 		return isStaying || !s.stillCounts(id)
 	})
 	return firstOf(sortedSet(staying, gone), maxRunMembers)
+}
+
+// nextUnmet returns the new Run.Unmet. Only the founding of a quorum waits for these members, so a node drops them once it has found
+// its quorum, or has had time to start one and has not.
+func (s *savedMembership) nextUnmet() []string {
+	mayFound := s.seeksQuorum || s.now < s.until
+	if !mayFound || s.hints.isClusterFound {
+		return nil
+	}
+	return slices.Clone(firstOf(s.unmet, maxMissed))
 }
 
 // stillCounts reports whether a member that is not among the staying ones remains in Run.Members. One that leaves goes at once, so

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
 
 // startWithRun starts node i of a cluster with size members, as a driver does whose state file has last.
@@ -84,4 +86,25 @@ func TestRunOutlastsARestartAmongTooFewMembers(t *testing.T) {
 	}
 	c.startWithRun(2, 4, last)
 	c.within(seedTime, "the Run has the present members", func() bool { return slices.Equal(n.Run().Members, last.Members[:3]) })
+}
+
+func TestRunHasUnmetMembersWhileAQuorumMayBeFounded(t *testing.T) {
+	c := newCluster(t, 4717)
+	absent := []string{c.config(3).ID}
+	var nodes []*testNode
+	for i := range 3 {
+		nodes = append(nodes, c.startWithRun(i, 3, Run{Members: []string{c.config(0).ID, c.config(1).ID, c.config(2).ID}, Unmet: absent}))
+	}
+	seeker, finder, bystander := nodes[0], nodes[1], nodes[2]
+	private.Of(seeker.Coordinator).AwaitUnmet()
+	private.Of(finder.Coordinator).AwaitUnmet()
+	c.run(lingerPeriods*period, nil)
+	if !slices.Equal(bystander.Run().Unmet, absent) {
+		t.Errorf("a node that may still start a quorum has saved %+v", bystander.Run())
+	}
+	private.Of(finder.Coordinator).NoteClusterFound()
+	c.run(recentPeriods*period, nil)
+	if !slices.Equal(seeker.Run().Unmet, absent) || finder.Run().Unmet != nil || bystander.Run().Unmet != nil {
+		t.Errorf("only the first should name %v: %+v, %+v, %+v", absent, seeker.Run(), finder.Run(), bystander.Run())
+	}
 }

@@ -50,7 +50,7 @@ func TestClientKeepsEmptyCandidatesFromFoundingASecondGroup(t *testing.T) {
 }
 
 // The newcomers are most of the members that they remember, so their views become current.
-func TestNewcomersRememberAbsentMembersThroughACrash(t *testing.T) {
+func TestNewcomersRememberAbsentMembersThroughCrashes(t *testing.T) {
 	testenv.Slow(t)
 	isLate := false
 	w := newWorld(t, setup{nodes: 7, config: expecting(3), prepare: func(n *sim.Node) bool { return isLate || n.Index() < 3 }})
@@ -62,6 +62,12 @@ func TestNewcomersRememberAbsentMembersThroughACrash(t *testing.T) {
 	each(newcomers, (*sim.Node).Start)
 	w.run(2 * time.Minute)
 	w.wantFinding(w.Node("n5"), findingForming, "n0, n1, n2")
+	for range 2 {
+		each(newcomers, (*sim.Node).Crash)
+		each(newcomers, (*sim.Node).Start)
+		w.run(2 * time.Minute)
+		w.wantFinding(w.Node("n5"), findingForming, "n0, n1, n2")
+	}
 	w.Heal()
 	w.wantVoters(5)
 }

@@ -57,7 +57,7 @@ type quorumHost interface {
 	SeekSeedsOften(ids []string)
 	// NoteClusterFound says that the quorum works, so the view waits for no further saved members.
 	NoteClusterFound()
-	// LackingState returns those of some members whose state has not arrived in full, and those that only the node's previous process
+	// LackingState returns those of some members whose state has not arrived in full, and those that only the node's earlier processes
 	// knew. Any of them may belong to a quorum.
 	LackingState(ids []string) []string
 }

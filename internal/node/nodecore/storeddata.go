@@ -37,7 +37,7 @@ func (m *Machine) InLoop(f func()) error {
 }
 
 // LackingState returns those of some members that have published state which this node has never had in full, and the members of its
-// previous process that it has not heard of again. It waits for the loop, and returns all of ids after the end of the node.
+// earlier processes that it has not heard of again. It waits for the loop, and returns all of ids after the end of the node.
 func (m *Machine) LackingState(ids []string) []string {
 	lacking := slices.Clone(ids)
 	_ = m.InLoop(func() {
@@ -45,7 +45,7 @@ func (m *Machine) LackingState(ids []string) []string {
 			e := m.Coordinator.Table().LookupID(id)
 			return e == nil || e.HasSeenState()
 		})
-		lacking = append(lacking, private.Of(m.Coordinator).Unmet()...)
+		lacking = append(lacking, private.Of(m.Coordinator).AwaitUnmet()...)
 	})
 	return lacking
 }

@@ -90,9 +90,10 @@ type stateContent struct {
 	Counter uint32 `json:"counter"`
 	// Peers has the addresses at which the node looks for the cluster after a restart.
 	Peers []netip.AddrPort `json:"peers,omitempty"`
-	// Members and Outlivers are those of membership.Run.
+	// Members, Outlivers and Unmet are those of membership.Run.
 	Members   []string `json:"members,omitempty"`
 	Outlivers []string `json:"outlivers,omitempty"`
+	Unmet     []string `json:"unmet,omitempty"`
 	// Expected is that of nodecore.StateFile.
 	Expected []string `json:"expected,omitempty"`
 	// HasStoredData is that of nodecore.StateFile.
@@ -121,7 +122,7 @@ func (f *State) AtStart() *nodecore.StateFile {
 		dead.Records = nil
 	}
 	return &nodecore.StateFile{
-		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
+		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers, Unmet: f.Unmet},
 		Expected: f.Expected, HasStoredData: f.HasStoredData, HasPublisher: f.HasPublisher,
 		Departures: f.Departures, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
@@ -191,13 +192,15 @@ func (f *State) Keep(running context.Context, log *slog.Logger) {
 		if w := f.wanted.Load(); w != nil {
 			dead := hearsayv1.MembershipDelta{Records: w.Dead}
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
-			latest.Members, latest.Outlivers, latest.Expected = w.Run.Members, w.Run.Outlivers, w.Expected
+			latest.Members, latest.Outlivers, latest.Unmet = w.Run.Members, w.Run.Outlivers, w.Run.Unmet
+			latest.Expected = w.Expected
 			latest.HasStoredData = w.HasStoredData
 			latest.HasPublisher = w.HasPublisher
 			latest.Departures = w.Departures
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
 			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
+			slices.Equal(latest.Unmet, written.Unmet) &&
 			latest.HasStoredData == written.HasStoredData && latest.HasPublisher == written.HasPublisher &&
 			slices.Equal(latest.Expected, written.Expected) && bytes.Equal(latest.Departures, written.Departures) {
 			f.failure.Store(nil) // the file has what it should

@@ -1,12 +1,17 @@
 package nodefiles
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 func stateConfig(path string) Config { return Config{StateFile: path, NodeID: "a", Cluster: "test"} }
@@ -115,4 +120,24 @@ func TestWriteKeepsTheFileOfANodeWithoutALock(t *testing.T) {
 		t.Error("write returned no error")
 	}
 	RequireOwner(t, f.path, "b")
+}
+
+func TestStateFileStoresTheRun(t *testing.T) {
+	path, log := filepath.Join(t.TempDir(), "state"), slog.New(slog.DiscardHandler)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	var saved membership.Run
+	for _, next := range []membership.Run{{Members: []string{"a"}}, {Members: []string{"a"}, Unmet: []string{"b"}}, {Outlivers: []string{"c"}}, {}} {
+		f, err := OpenState(stateConfig(path), log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := f.AtStart().Run; !reflect.DeepEqual(got, saved) {
+			t.Errorf("read %+v; want %+v", got, saved)
+		}
+		f.Want(nodecore.StateFile{Run: next})
+		f.Keep(ended, log)
+		f.Release()
+		saved = next
+	}
 }
