@@ -29,9 +29,10 @@ func backupCommand(h host) *cobra.Command {
 leaves FILE as it was. If FILE is "-", the backup goes to standard output. The cluster keeps
 serving. Its writes wait for a few round trips at the end, and never for longer than a second.
 
-A backup leaves out ` + typedmaps.Omitted + `.
-Start a new cluster of the service with -restore FILE to restore it. "hearsay map import" and
-"hearsay kv import" take their part of it.`,
+The command prints what a backup leaves out, such as locks.
+
+To restore a Go service on package app, start a new cluster of it with -restore FILE. To restore
+agents, run "hearsay kv import FILE -wait all", and "hearsay map import NAME FILE" for each map.`,
 		Example: "  hearsay backup shop.backup\n  hearsay backup - | gzip > shop.backup.gz",
 		RunE:    func(c *cobra.Command, operands []string) error { return backUp(c, f, operands[0]) },
 	}

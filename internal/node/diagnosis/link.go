@@ -164,10 +164,10 @@ func (f *Facts) cutOff() Finding {
 	if others := f.others(); len(others) > 0 && !slices.ContainsFunc(f.known(), mayRun) {
 		return finding(CutOff, "gets no answer from any member: at "+List(others)+", the host answers, but the process is not running",
 			"start "+List(others)+" again; if they are running, look for a firewall that rejects; if they are gone for good, "+
-				"hearsay status on "+f.View.Self+" has the steps", f.View.Self).about(OfMember, nil, others)
+				"follow the other findings of hearsay status on "+f.View.Self, f.View.Self).about(OfMember, nil, others)
 	}
 	remedy := f.afterSwitch(f.duringRotation("check the link, address and firewall of this host; if they are fine, check " + List(f.others()) +
-		"; if those are gone for good, hearsay status on this host has the steps"))
+		"; if those are gone for good, follow the other findings of hearsay status on this host"))
 	for _, p := range f.Problems {
 		isRefusal := p.Kind == transport.ProblemPeer || p.Kind == transport.ProblemRevoked
 		if isRefusal && slices.ContainsFunc(f.known(), func(m membership.Member) bool { return isAtOneOf(m, p.Peers) }) {

@@ -16,7 +16,7 @@ import (
 )
 
 // Omitted is what no backup has.
-const Omitted = "locks, the records of jobs, and sharded services with stores of their own"
+const Omitted = "locks, the records of jobs, the services and labels of members, and sharded services with stores of their own"
 
 // surveyPatience is how long a backup waits for members that do not say which maps they run. It outlasts the detection of a crash.
 const surveyPatience = 20 * time.Second
@@ -103,7 +103,8 @@ func (s *Service) completeCatalog(ctx context.Context) (Catalog, error) {
 		case err != nil:
 			return catalog, err
 		case s.node.View().Freshness != hearsay.FreshnessCurrent:
-			err = errors.New("this node is out of touch with its cluster, so it may not know all maps: run hearsay doctor")
+			err = errors.New("this node is out of touch with its cluster, so it may not know all maps: run hearsay doctor; " +
+				"to save only its own cluster state, run hearsay kv export -backup")
 		case len(catalog.Silent) > 0:
 			err = fmt.Errorf("%q does not say which maps it runs: run hearsay doctor", catalog.Silent[0])
 		}
