@@ -1,5 +1,5 @@
 // Package app runs a whole service from one start function. This program keeps texts in a replicated map. Its package pb is generated
-// from a schema, as the [README] shows.
+// from a schema, as the [pastebin] shows.
 //
 //	func main() { app.Main(start) }
 //
@@ -9,29 +9,22 @@
 //			return nil, err
 //		}
 //		mux := http.NewServeMux()
-//		mux.HandleFunc("PUT /{key}", func(w http.ResponseWriter, r *http.Request) {
+//		mux.Handle("PUT /{key}", app.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 //			text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 200_000)) // a value can have 250 KiB
 //			if err != nil {
-//				http.Error(w, err.Error(), http.StatusBadRequest)
-//				return
+//				return err
 //			}
-//			err = pastes.Put(r.Context(), r.PathValue("key"), &pb.Paste{Text: text}, 0) // 0: it never expires
-//			if err != nil {
-//				http.Error(w, err.Error(), http.StatusServiceUnavailable)
-//			}
-//		})
-//		mux.HandleFunc("GET /{key}", func(w http.ResponseWriter, r *http.Request) {
+//			return pastes.Put(r.Context(), r.PathValue("key"), &pb.Paste{Text: text}, 0) // 0: it never expires
+//		}))
+//		mux.Handle("GET /{key}", app.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 //			paste, err := pastes.Get(r.Context(), r.PathValue("key"))
-//			switch {
-//			case errors.Is(err, sharded.ErrNotFound):
-//				http.NotFound(w, r)
-//			case err != nil:
-//				http.Error(w, err.Error(), http.StatusServiceUnavailable)
-//			default:
-//				w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-//				fmt.Fprintf(w, "%s\n", paste.Text)
+//			if err != nil {
+//				return err // 404 for a missing key, and 503 during an outage
 //			}
-//		})
+//			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+//			_, err = fmt.Fprintf(w, "%s\n", paste.Text)
+//			return err
+//		}))
 //		return mux, nil
 //	}
 //
@@ -55,6 +48,6 @@
 // same start function in the simulator. The [guide] has the details. The package is optional: all that it starts can also be
 // started by hand.
 //
-// [README]: https://github.com/hearsay-gossip/hearsay#a-replicated-service
+// [pastebin]: https://github.com/hearsay-gossip/hearsay/tree/main/examples/pastebin
 // [guide]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/app.md
 package app

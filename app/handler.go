@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -13,7 +14,7 @@ import (
 
 // This file turns the errors of maps, calls and state into HTTP responses, so that a client can tell its own mistake from an outage.
 
-// HandlerFunc is an HTTP handler that can return an error. The client then gets the error's text, with the first status that fits:
+// HandlerFunc is an HTTP handler that can return an error. The client then gets the first status that fits:
 //
 //	400 to 599   the code of hearsay.WithCode, also from an update or a call on another member
 //	504          the outcome of a write is unknown: sharded.ErrUnconfirmed
@@ -25,8 +26,10 @@ import (
 //	504          a member has not answered, or a context has ended
 //	500          any other error
 //
-// The status describes the operation that has failed: earlier writes of the handler remain. A text can name members and keys. To log
-// it, or to keep it from clients, wrap your function, and return another error with hearsay.WithCode.
+// The status describes the operation that has failed: earlier writes of the handler remain.
+//
+// With a status below 500, the client also gets the text of the error. The text of any other error can name members, files and the
+// keys of other clients, so it goes to slog's default logger instead.
 //
 // If the response has begun, an error breaks it off, so that the client does not take a part for the whole. To hijack the connection or
 // set a deadline, use [http.NewResponseController].
@@ -39,10 +42,15 @@ func (f HandlerFunc) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		return
 	}
+	status, text := statusOf(err), err.Error()
+	if status >= http.StatusInternalServerError {
+		slog.WarnContext(r.Context(), "request failed", "method", r.Method, "pattern", r.Pattern, "status", status, "error", err)
+		text = http.StatusText(status)
+	}
 	if response.hasBegun {
 		panic(http.ErrAbortHandler)
 	}
-	http.Error(w, err.Error(), statusOf(err))
+	http.Error(w, text, status)
 }
 
 // errorStatuses is in the order of precedence, because one error can match several.

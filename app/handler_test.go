@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -16,6 +17,9 @@ import (
 )
 
 func TestHandlerFuncAnswersWithTheStatusOfItsError(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged) // slog's default logger writes there
 	for _, c := range []struct {
 		err    error
 		status int
@@ -35,9 +39,17 @@ func TestHandlerFuncAnswersWithTheStatusOfItsError(t *testing.T) {
 		{&hearsay.HandlerError{Text: "a panic"}, 500},
 	} {
 		err, response := fmt.Errorf("a step: %w", c.err), httptest.NewRecorder()
+		logged.Reset()
 		HandlerFunc(func(http.ResponseWriter, *http.Request) error { return err }).ServeHTTP(response, httptest.NewRequest("GET", "/", nil))
-		if response.Code != c.status || strings.TrimSpace(response.Body.String()) != err.Error() {
-			t.Errorf("%q gives %d %q, want %d", c.err, response.Code, response.Body, c.status)
+		text, isPrivate := err.Error(), c.status >= 500
+		if isPrivate {
+			text = http.StatusText(c.status)
+		}
+		if response.Code != c.status || strings.TrimSpace(response.Body.String()) != text {
+			t.Errorf("%q gives %d %q, want %d %q", c.err, response.Code, response.Body, c.status, text)
+		}
+		if strings.Contains(logged.String(), "a step: ") != isPrivate {
+			t.Errorf("%q logs %q", c.err, &logged)
 		}
 	}
 }
