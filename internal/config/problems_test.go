@@ -31,7 +31,7 @@ memory:
   loss: 1.5
   latency: -1s
 `, environ: []string{"HEARSAY_UDP_SEND_QUEUE=0", "HEARSAY_CLUSTR=x", "HEARSAY_PORT=tcp://10.0.0.1:80"},
-		flags: []string{"zone", "memroy.loss=1", "quic.idle_timeout=3h"},
+		flags: []string{"-capacity", "zone", "memroy.loss=1", "quic.idle_timeout=3h"},
 		want: `
 x.yaml:2: cluster: "" has 0 bytes: give 1 to 64
 x.yaml:4: transprot: is not a setting, did you mean "transport"?
@@ -46,6 +46,7 @@ x.yaml:17: memory.loss: 1.5 is out of range: give 0 to 1
 x.yaml:18: memory.latency: -1s is out of range: give 0s to 1m
 environment: HEARSAY_UDP_SEND_QUEUE: 0 is out of range: give 1 to 65536
 environment: HEARSAY_CLUSTR: is not a setting, did you mean HEARSAY_CLUSTER?
+flag: -capacity: is a flag among the settings: put all flags before the arguments of the form SETTING=VALUE
 flag: zone: has no value: write it like cluster=demo
 flag: memroy.loss: is not a setting, did you mean "memory.loss"?
 flag: quic.idle_timeout: 3h is out of range: give 1s to 2h`},

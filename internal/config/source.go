@@ -153,6 +153,8 @@ func (r *reader) readFlags(pairs []string) {
 		at := Problem{Source: sourceFlag, Field: key}
 		s, known := r.find(key)
 		switch {
+		case strings.HasPrefix(key, "-"):
+			r.report(at, "is a flag among the settings: put all flags before the arguments of the form SETTING=VALUE")
 		case !ok:
 			r.report(at, "has no value: write it like cluster=demo")
 		case !r.settings.isForAgent() && strings.HasPrefix(folded(key), agentSection+"."):
