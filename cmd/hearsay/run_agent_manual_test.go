@@ -56,6 +56,7 @@ type manualRun struct {
 }
 
 func TestManualOfTheAPI(t *testing.T) {
+	testenv.Long(t)
 	examples, _, _ := strings.Cut(manual.ReadFile(t, "docs/agent/http-api.md"), "\n## Access")
 	for _, page := range []string{"locks.md", "key-value.md"} {
 		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
@@ -69,6 +70,7 @@ func TestManualOfTheAPI(t *testing.T) {
 }
 
 func TestEachOperationOfTheAPI(t *testing.T) {
+	testenv.Long(t)
 	runExamples(t, manual.ReadFile(t, "cmd/hearsay/testdata/api-requests.txt"), func(m *manualRun) {
 		for _, variant := range []string{"members", "metadata", "status?member=n1", "kv?prefix=s", "owners?placement=jobs&key="} {
 			m.curl([]string{"http://127.0.0.1:8001/v1/" + variant})
@@ -84,7 +86,6 @@ func TestEachOperationOfTheAPI(t *testing.T) {
 // runExamples runs the commands in a text in their order, and then calls finish while the agents still run. Each request and
 // each answer that the text shows must fit admin/openapi.yaml.
 func runExamples(t *testing.T, examples string, finish func(*manualRun)) {
-	testenv.Long(t)
 	if _, err := exec.LookPath("cat"); err != nil {
 		testenv.Unavailable(t, "the handler in the manual needs cat: %v", err)
 	}

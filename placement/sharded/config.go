@@ -25,7 +25,9 @@ const defaultTimeout = 10 * time.Second
 //
 // A key that a DurableStore cannot Save is repaired: Load gets the same bytes from another replica.
 type Store interface {
-	// Save serialises a key's data for replication. It returns nil if the key does not exist.
+	// Save serialises a key's data for replication. It returns nil if the key does not exist, an error for a damaged
+	// value, and the same bytes for equal data. A key that is too large, or that Load rejects, keeps its shard from getting a new
+	// replica, and makes Drain fail, until it is overwritten or deleted.
 	Save(key string) ([]byte, error)
 	// Load overwrites a key with the result of Save on another member, or deletes it if given nil. If it fails, the
 	// sender keeps the data and retries. An error from either method affects only that key.
@@ -46,7 +48,9 @@ type Config struct {
 	// finding and a metric also report this. If the member fails just then, the next leaseholder reports it too.
 	OnMissingData func(shards []int)
 	// Lifetime returns how long after its last change a key is deleted, or 0 for never. saved is its data, from
-	// Store.Save. The result must be the same on all members. nil means that no key expires.
+	// Store.Save. The result must be the same on all members. nil means that no key expires. A request renews the time
+	// only if it changes the data, or is a successful HTTP PUT. Requests never see an expired key, but Service.All can until it is
+	// removed, normally within a second.
 	Lifetime func(key string, saved []byte) time.Duration
 	// Timeout limits a request, including retries. 0 means 10 probe intervals or 10 seconds, whichever is longer, which
 	// covers a typical failover.

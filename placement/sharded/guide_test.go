@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file has the code of docs/guides/sharding.md and sharded-http.md.
+// This file has the code of docs/guides/sharding.md.
 
 type cartStore struct{ carts sync.Map }
 

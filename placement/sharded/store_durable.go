@@ -6,6 +6,9 @@ package sharded
 // Handlers, Load and SetNote must not return until their write is durable, but need no shared transaction. Start
 // reads all notes and calls Save for every key. Data without a note, such as imported data, is treated as older than
 // any data with one.
+//
+// Before a service begins empty, it waits for members that may have data: without a limit for one that is reading its store in
+// Start, and 60 s for one that has not called Start. So if a database takes more than a minute to open, open it before the node starts.
 type DurableStore interface {
 	Store
 	// Keys returns the keys that have data.

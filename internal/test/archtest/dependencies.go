@@ -39,7 +39,7 @@ var dependencies = []dependency{
 	{module: "golang.org/x/net", importers: []string{"transport/quic", "internal/agent/dns"}, linkers: configured},
 	{module: "golang.org/x/sys", isInAllTests: true, linkers: append([]string{"transport/udp"}, configured...), importers: []string{
 		"transport/internal/icmp", "transport/internal/mmsg", "transport/internal/sockaddr", "transport/quic", "transport/udp/internal/socket",
-		"placement/sharded/diskstore", "internal/agent/...", "cmd/hearsay", "internal/tools/...", "internal/test/process",
+		"placement/sharded/diskstore", "internal/agent/...", "cmd/hearsay", "internal/test/process",
 	}},
 	{module: "golang.org/x/text", importers: []string{"internal/basics/textfile"}, isLinkedAnywhere: true, isInAllTests: true},
 	{module: "go.yaml.in/yaml/v4", importers: []string{"internal/config", "internal/test/openapi"}, linkers: configured,

@@ -6,6 +6,10 @@
 // failing, commits return an error, and they resume by themselves. The space of deleted values returns to the file system.
 //
 // Copy the directory only while the Store is closed, or from an atomic snapshot of the file system.
+//
+// Three kinds of damage are not caught at once. A log that is cut short looks like a commit that never finished, and the other replicas
+// make up for it. If a page loses whole records while the store is open, their keys can read as missing until the next start. A damaged
+// length in a leaf page of the database can make the process run out of memory.
 package diskstore
 
 // The store has two namespaces: the application's keys with their values, and notes. A note is a small named record in which
