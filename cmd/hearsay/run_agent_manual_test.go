@@ -71,7 +71,7 @@ func TestManualOfTheAPI(t *testing.T) {
 
 func TestEachOperationOfTheAPI(t *testing.T) {
 	testenv.Long(t)
-	runExamples(t, manual.ReadFile(t, "cmd/hearsay/testdata/api-requests.txt"), func(m *manualRun) {
+	runExamples(t, manual.ReadFile(t, "cmd/hearsay/testdata/api.requests"), func(m *manualRun) {
 		for _, variant := range []string{"members", "metadata", "status?member=n1", "kv?prefix=s", "owners?placement=jobs&key="} {
 			m.curl([]string{"http://127.0.0.1:8001/v1/" + variant})
 		}
