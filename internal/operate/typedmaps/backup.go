@@ -104,7 +104,7 @@ func (s *Service) completeCatalog(ctx context.Context) (Catalog, error) {
 			return catalog, err
 		case s.node.View().Freshness != hearsay.FreshnessCurrent:
 			err = errors.New("this node is out of touch with its cluster, so it may not know all maps: run hearsay doctor; " +
-				"to save only its own cluster state, run hearsay kv export -backup")
+				"docs/operate/backup.md#take-a-backup says how to save only its cluster state")
 		case len(catalog.Silent) > 0:
 			err = fmt.Errorf("%q does not say which maps it runs: run hearsay doctor", catalog.Silent[0])
 		}

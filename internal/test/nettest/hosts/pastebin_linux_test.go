@@ -80,7 +80,7 @@ func TestPastebin(t *testing.T) {
 
 	alone := start(page.startAlone)
 	awaitLine("member ready", alone)
-	h.wantPrinted([]string{page.read}, "404")
+	h.wantPrinted([]string{page.read + " --write-out '%{http_code}'"}, "404")
 	h.wantPrinted([]string{page.write, page.read}, "hello")
 	h.wantPrinted([]string{"head -c 300000 /dev/zero | tr '\\0' x | " + replaceOnce(t, page.write, "hello", "@-"), page.read}, "too large", "hello")
 	endAll(syscall.SIGINT, alone)
