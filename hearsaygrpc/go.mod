@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109113421-e99b00d14675
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109161816-9e4b2c7255d1
 	google.golang.org/grpc v1.86.0
 )
 
