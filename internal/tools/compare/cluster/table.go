@@ -128,15 +128,6 @@ func ratio(other, hearsay float64) string {
 	return digits(other / hearsay)
 }
 
-// preciseRatio returns the ratio of two medians with two places, if both exist.
-func preciseRatio(s, reference sample) string {
-	quotient := s.median() / reference.median()
-	if math.IsNaN(quotient) {
-		return "–"
-	}
-	return strconv.FormatFloat(quotient, 'f', 2, 64)
-}
-
 // digits formats x with two significant digits, or as an integer from 100.
 func digits(x float64) string {
 	if x == 0 || math.Abs(x) >= 100 {
