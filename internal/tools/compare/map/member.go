@@ -47,8 +47,7 @@ type MemberConfig struct {
 
 // member is a node with a map. It is the database of hearsay.
 type member struct {
-	// node is the node, with the clock that the map sees.
-	node shiftedNode
+	node *hearsay.Node
 	// store is unused for a map in memory.
 	store countingStore
 	// values is the map.
@@ -57,34 +56,10 @@ type member struct {
 	findings sync.Map
 }
 
-// shiftedNode is a node whose wall clock can be set, so that keys expire when the measurement is ready for it.
-type shiftedNode struct {
-	*hearsay.Node
-	// shift is nil until the clock is set.
-	shift atomic.Pointer[Shift]
-}
-
-// Shift is a jump of the clock. All members jump at the same moment, so that their clocks never disagree.
-type Shift struct {
-	// At is the real time of the jump.
-	At time.Time
-	// By is its length.
-	By time.Duration
-}
-
-// Now implements hearsay.AnyNode.
-func (n *shiftedNode) Now() time.Time {
-	now := time.Now()
-	if shift := n.shift.Load(); shift != nil && now.After(shift.At) {
-		return now.Add(shift.By)
-	}
-	return now
-}
-
 // countingStore shows the progress of expiry.
 type countingStore struct {
 	*diskstore.Store
-	// deleted counts the committed deletions of values since the clock was set.
+	// deleted counts the committed deletions of values since ResetDeleted.
 	deleted atomic.Int64
 }
 
@@ -118,13 +93,13 @@ func (w *Worker) OpenNode(c MemberConfig, _ *none) (err error) {
 		}
 		config.Transport = udp.Config{Listen: listen, Keys: keys}
 	}
-	w.node.Node, err = hearsay.Start(context.Background(), config)
+	w.node, err = hearsay.Start(context.Background(), config)
 	return err
 }
 
 // StartMap starts the quorum and the map, which reads the store.
 func (w *Worker) StartMap(isDurable bool, _ *none) error {
-	group, err := quorum.Start(w.node.Node, quorum.Config{Expect: replicas})
+	group, err := quorum.Start(w.node, quorum.Config{Expect: replicas})
 	if err != nil {
 		return err
 	}
@@ -138,7 +113,7 @@ func (w *Worker) StartMap(isDurable bool, _ *none) error {
 	}
 	filter := placement.Filter{Name: "no clients", Accept: func(c placement.Candidate) bool { return c.ID != clientName }}
 	config := placement.Config{Quorum: group, Shards: shards, Filter: filter}
-	w.values, err = sharded.StartMap[wire.BytesValue](&w.node, sharded.Config{Placement: config}, store)
+	w.values, err = sharded.StartMap[wire.BytesValue](w.node, sharded.Config{Placement: config}, store)
 	w.db = &w.member
 	go w.watchFindings()
 	return err
@@ -240,11 +215,11 @@ func (m *member) Status(members int, status *Status) error {
 			status.Held++
 		}
 	}
-	gauges := nodecore.Of(m.node.Node).Reports()["sharded"].Gauges
+	gauges := nodecore.Of(m.node).Reports()["sharded"].Gauges
 	status.BelowCopies = int(gauges["shards_below_copies"])
 	status.Entries = int(gauges["keys"])
 	status.Deleted = int(m.store.deleted.Load())
-	return hearsay.Ready(m.node.Node)
+	return hearsay.Ready(m.node)
 }
 
 // Heap returns the bytes of the live heap.
@@ -256,10 +231,33 @@ func (m *member) Heap(_ none, bytes *int64) error {
 	return nil
 }
 
-// SetClock schedules a jump of the map's clock.
-func (m *member) SetClock(shift Shift, _ *none) error {
+// ResetDeleted begins to count deletions anew.
+func (m *member) ResetDeleted(none, *none) error {
 	m.store.deleted.Store(0)
-	m.node.shift.Store(&shift)
+	return nil
+}
+
+// Expiry is the time at which a number of keys are to expire.
+type Expiry struct {
+	Keys int
+	At   time.Time
+}
+
+// SetExpiry overwrites keys, so that all expire together.
+func (m *member) SetExpiry(e Expiry, _ *none) error {
+	for first := 0; first < e.Keys; first += bulkClients {
+		values := map[string]*wire.BytesValue{}
+		for number := first; number < min(first+bulkClients, e.Keys); number++ {
+			values[keyOf(number)] = &wire.BytesValue{Value: randomValue(smallBytes)}
+		}
+		ttl := time.Until(e.At)
+		if ttl <= 0 {
+			return fmt.Errorf("only %d of %d keys were written before their expiry: use an idle machine", first, e.Keys)
+		}
+		if err := m.values.PutMany(context.Background(), values, ttl); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

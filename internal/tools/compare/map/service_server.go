@@ -59,7 +59,7 @@ func serviceHandler(store serviceStore) http.Handler {
 func (w *Worker) OpenApp(args []string, _ *none) error {
 	started := make(chan none)
 	start := func(a *app.App) (_ http.Handler, err error) {
-		w.node.Node = a.AnyNode.(*hearsay.Node)
+		w.node = a.AnyNode.(*hearsay.Node)
 		w.values, err = app.Map(a, sharded.Declare[wire.BytesValue]("values"))
 		if err != nil {
 			return nil, err

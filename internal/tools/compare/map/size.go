@@ -283,7 +283,7 @@ func (r *sizeRun) transfer(ctx context.Context, method, file string, want int) e
 	return err
 }
 
-// importBesidePuts writes the same keys twice from the same member. The import comes last, and restores their expiry.
+// importBesidePuts writes the same keys twice from the same member.
 func (r *sizeRun) importBesidePuts(ctx context.Context) error {
 	load := Load{Clients: bulkClients, First: -lightKeys, Keys: r.imports + lightKeys, Bytes: r.bytes}
 	err := r.row(ctx, "puts", func() error { return r.members()[0].call(ctx, "Run", load, nil) })
@@ -293,15 +293,17 @@ func (r *sizeRun) importBesidePuts(ctx context.Context) error {
 	return r.row(ctx, "import", func() error { return r.transfer(ctx, "Import", r.importFile(), load.Keys) })
 }
 
-// expire sets the clocks to just before the keys' expiry, and waits until all replicas have deleted all values.
-// The clients keep the real time, with which the deadlines of their requests are compared.
+// expire gives all keys the same expiry, and then waits until all replicas have deleted all values.
 func (r *sizeRun) expire(ctx context.Context) error {
-	const lead = 3 * time.Second // in which the members notice the jump, and compare their clocks
-	at := time.Now().Add(time.Second)
-	if _, err := askAll[none](ctx, r.members(), "SetClock", Shift{At: at, By: r.expires.Sub(at) - lead}); err != nil {
+	const timePerPut = 300 * time.Microsecond // about twice what it takes
+	at := time.Now().Add(5*time.Second + time.Duration(r.keys)*timePerPut)
+	if _, err := askAll[none](ctx, r.members(), "ResetDeleted", none{}); err != nil {
 		return err
 	}
-	if err := sleep(ctx, time.Until(at)+lead); err != nil {
+	if err := r.client.call(ctx, "SetExpiry", Expiry{Keys: r.keys, At: at}, nil); err != nil {
+		return err
+	}
+	if err := sleep(ctx, time.Until(at)); err != nil {
 		return err
 	}
 	return r.rowWithoutFindings(ctx, "expire", func() error {
