@@ -124,5 +124,12 @@ func TestPastebin(t *testing.T) {
 	n1, n2, n3 := start(page.startThree[0]), start(page.startThree[1]), start(page.startThree[2])
 	awaitLine("member ready", n1, n2, n3)
 	endAll(syscall.SIGKILL, n2, n3)
-	h.wantPrinted([]string{page.write + " --write-out '%{http_code}'"}, "503")
+	// A write that begins before n1 has lost its leases has an unknown outcome.
+	testenv.Eventually(t, "the refusal of a write", func() bool {
+		status := h.runPrinted(page.write + " --output /dev/null --write-out '%{http_code}'")
+		if status != "503" && status != "504" {
+			t.Fatalf("with one member of three, a write gets %q", status)
+		}
+		return status == "503"
+	})
 }
