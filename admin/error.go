@@ -52,6 +52,9 @@ const (
 	CodeRefused Code = "refused"
 	// CodeEnded is hearsay.ErrClosed: the node has stopped.
 	CodeEnded Code = "ended"
+	// CodeStopping: the node still runs, but no longer serves the request, because it drains or leaves. Ask another node.
+	// It matches hearsay.ErrClosed.
+	CodeStopping Code = "stopping"
 	// CodeBusy: too many requests are waiting, or too many streams are open.
 	CodeBusy Code = "busy"
 	// CodeTimeout: the request was not completed in time. The change may still be
@@ -108,6 +111,7 @@ var httpStatuses = map[Code]int{
 	CodeObserver:          http.StatusConflict,
 	CodeRefused:           http.StatusUnprocessableEntity,
 	CodeEnded:             http.StatusConflict,
+	CodeStopping:          http.StatusServiceUnavailable,
 	CodeBusy:              http.StatusServiceUnavailable,
 	CodeTimeout:           http.StatusGatewayTimeout,
 	CodeNoKV:              http.StatusNotImplemented,
@@ -134,6 +138,7 @@ var sentinels = map[Code]error{
 	CodeNotQuarantined:    hearsay.ErrNotQuarantined,
 	CodeObserver:          hearsay.ErrObserver,
 	CodeEnded:             hearsay.ErrClosed,
+	CodeStopping:          hearsay.ErrClosed,
 	CodeTimeout:           context.DeadlineExceeded,
 	CodeNotLoaded:         clusterstate.ErrNotLoaded,
 	CodeFull:              clusterstate.ErrFull,

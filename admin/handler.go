@@ -87,6 +87,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := h.serve(w, r); err != nil {
 		failure := errorOf(err)
+		if failure.Code == CodeEnded && h.node.Err() == nil { // libraries close before their node does
+			failure = &Error{Code: CodeStopping, Message: "the node is stopping: " + failure.Message}
+		}
 		if failure.Code == CodeBusy {
 			w.Header().Set("Connection", "close") // many refused clients must not displace the connections of others
 		}

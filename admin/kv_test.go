@@ -449,6 +449,24 @@ func TestLeaveHandsOverTheClusterState(t *testing.T) {
 	})
 }
 
+// A leave closes the store first, and the node some time later.
+func TestKVOfAStoppingNodeIsUnavailable(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		k := keepers(t, Config{}, "a", "b")[0]
+		must(t, k.store.Close(t.Context()))
+		if answer := sendBody(t, k.handler, "/v1/kv", `{"writes":[{"add":"n","amount":1}]}`); answer.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("got %d: %s", answer.StatusCode, bodyOf(t, answer))
+		}
+		if err := k.write(0, KVAdd("n", 1)); !isCode(err, CodeStopping) || !errors.Is(err, hearsay.ErrClosed) {
+			t.Errorf("while the node runs: %v", err)
+		}
+		must(t, k.node.Close())
+		if err := k.write(0, KVAdd("n", 1)); !isCode(err, CodeEnded) {
+			t.Errorf("after its end: %v", err)
+		}
+	})
+}
+
 func TestKVRequestOfTheManualHasItsAnswers(t *testing.T) {
 	page, err := os.ReadFile("../docs/agent/key-value.md")
 	must(t, err)

@@ -56,6 +56,8 @@ func (h *handler) lend(ctx context.Context, body *acquireRequest, admit lending.
 	switch {
 	case errors.Is(err, locks.ErrHeld):
 		return lending.Lock{}, newError(CodeLockHeld, "%s", messageOf(err))
+	case errors.Is(err, locks.ErrDraining):
+		return lending.Lock{}, newError(CodeStopping, "%s: ask another node for the lock", messageOf(err))
 	case errors.Is(err, context.DeadlineExceeded) && body.Try:
 		return lending.Lock{}, newError(CodeTimeout, "the quorum has not decided about the lock %q in time: %s", body.Name,
 			cmp.Or(locks.Of(group).Problem(), "to see why, run: hearsay quorum status"))

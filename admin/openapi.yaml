@@ -28,7 +28,7 @@ paths:
         A member must match all parameters. While the view is pending, the request fails. While it is stale, the response has
         the last good members. Without parameters, or with statuses that do not include up, it always shows the raw view.
       x-read-only: true
-      x-errors: [pending, ended, refused]
+      x-errors: [pending, ended, stopping, refused]
       parameters:
         - {name: role, in: query, description: It has all these roles., schema: {$ref: "#/components/schemas/Texts"}}
         - {name: label, in: query, description: "It has all these labels: NAME=VALUE, or NAME for any value.", schema: {$ref: "#/components/schemas/Texts"}}
@@ -106,7 +106,7 @@ paths:
       operationId: setMetadata
       summary: Change the metadata of this node
       x-read-only: false
-      x-errors: [observer, ended, refused, timeout, not_saved]
+      x-errors: [observer, ended, stopping, refused, timeout, not_saved]
       requestBody:
         required: true
         content:
@@ -129,7 +129,7 @@ paths:
       summary: Report the health of the member, or of one service
       description: The member shows the worse of this value and its health checks. A Go application does not undo a drain either.
       x-read-only: false
-      x-errors: [observer, ended, refused, timeout, not_saved]
+      x-errors: [observer, ended, stopping, refused, timeout, not_saved]
       requestBody:
         required: true
         content:
@@ -150,7 +150,7 @@ paths:
       operationId: setServices
       summary: Change the addresses of the services of this node
       x-read-only: false
-      x-errors: [observer, ended, refused, timeout, not_saved]
+      x-errors: [observer, ended, stopping, refused, timeout, not_saved]
       requestBody:
         required: true
         content:
@@ -204,7 +204,7 @@ paths:
       summary: Renew a TTL health check
       description: A check that is unknown, or of another kind, is rejected.
       x-read-only: false
-      x-errors: [ended, refused, timeout]
+      x-errors: [ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -228,7 +228,7 @@ paths:
       summary: Wait until the node has joined, and all live members have its changes
       description: The server sets no timeout.
       x-read-only: true
-      x-errors: [ended, refused, busy, timeout]
+      x-errors: [ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -258,7 +258,7 @@ paths:
         Ask a member that stays and is ready. Only the status 200 permits deleting the volumes. If the condition does not hold in
         time, the error has the code timeout, and says what is missing.
       x-read-only: true
-      x-errors: [observer, ended, busy, timeout]
+      x-errors: [observer, ended, stopping, busy, timeout]
       requestBody:
         required: true
         content:
@@ -306,7 +306,7 @@ paths:
       operationId: getOwners
       summary: Find the owners of a key, and whether this node holds it
       x-read-only: true
-      x-errors: [pending, unknown_placement, ended, refused, timeout]
+      x-errors: [pending, unknown_placement, ended, stopping, refused, timeout]
       parameters:
         - {name: key, in: query, required: true, allowEmptyValue: true, description: "Any bytes, percent-encoded.", schema: {type: string}}
         - {name: placement, in: query, description: The name of the placement., schema: {type: string, default: ""}}
@@ -339,7 +339,7 @@ paths:
       summary: Wait for a lock of the quorum
       description: Work may begin after the first renewal, which must come within four probe intervals.
       x-read-only: false
-      x-errors: [no_quorum, lock_held, busy, ended, refused, timeout]
+      x-errors: [no_quorum, lock_held, busy, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -368,7 +368,7 @@ paths:
       summary: Wait for a lock, and keep it only if its work has not succeeded in this period
       description: If the run is due, go on as after /v1/lock/acquire, and record a success before the release.
       x-read-only: false
-      x-errors: [no_quorum, lock_held, busy, ended, refused, timeout]
+      x-errors: [no_quorum, lock_held, busy, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -404,7 +404,7 @@ paths:
       summary: Record that the run of /v1/lock/begin-run has succeeded
       description: The node keeps trying until the last lease is over.
       x-read-only: false
-      x-errors: [lock_lost, ended, timeout]
+      x-errors: [lock_lost, ended, stopping, timeout]
       requestBody:
         required: true
         content:
@@ -477,7 +477,7 @@ paths:
       summary: Describe the quorum
       description: The node calls the leader. Without one, it responds with what it knows, also while its view is pending or stale.
       x-read-only: false
-      x-errors: [no_quorum, ended, refused, timeout]
+      x-errors: [no_quorum, ended, stopping, refused, timeout]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
       responses:
         "200":
@@ -526,7 +526,7 @@ paths:
       summary: Free a lock whose holder has stopped
       description: If the holder is merely cut off, the lock gets a second one. The request is refused while the holder renews.
       x-read-only: false
-      x-errors: [no_quorum, ended, refused, timeout]
+      x-errors: [no_quorum, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -547,7 +547,7 @@ paths:
       operationId: removeVoter
       summary: Take the vote from a member that has stopped for good
       x-read-only: false
-      x-errors: [no_quorum, ended, refused, timeout]
+      x-errors: [no_quorum, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -564,7 +564,7 @@ paths:
       summary: Replace a group that has lost most of its voters for good
       description: Send it to one candidate. If the other candidates are merely cut off, each lock gets a second holder.
       x-read-only: false
-      x-errors: [no_quorum, ended, refused, timeout]
+      x-errors: [no_quorum, ended, stopping, refused, timeout]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
       responses:
         "200": {$ref: "#/components/responses/Done"}
@@ -575,7 +575,7 @@ paths:
       operationId: listPlacements
       summary: List the owners of all shards
       x-read-only: true
-      x-errors: [pending, ended, refused, timeout]
+      x-errors: [pending, ended, stopping, refused, timeout]
       responses:
         "200":
           description: The placements, sorted by name.
@@ -603,7 +603,7 @@ paths:
       operationId: readKeys
       summary: Read values and counters of the cluster state
       x-read-only: true
-      x-errors: [unknown_key, no_kv, not_loaded, ended, refused]
+      x-errors: [unknown_key, no_kv, not_loaded, ended, stopping, refused]
       parameters:
         - {name: key, in: query, description: Only this key. Cannot be combined with prefix., schema: {type: string}}
         - $ref: "#/components/parameters/prefix"
@@ -623,7 +623,7 @@ paths:
       summary: Apply writes atomically and in order
       description: After too_few and unconfirmed, the writes were applied. After any other error, nothing was written.
       x-read-only: false
-      x-errors: [no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy]
+      x-errors: [no_kv, not_loaded, full, too_few, unconfirmed, ended, stopping, refused, busy]
       requestBody:
         required: true
         content:
@@ -647,7 +647,7 @@ paths:
       operationId: followKeys
       summary: Follow values and counters
       x-read-only: true
-      x-errors: [no_kv, not_loaded, ended, refused, busy]
+      x-errors: [no_kv, not_loaded, ended, stopping, refused, busy]
       parameters:
         - $ref: "#/components/parameters/prefix"
         - {name: freshness, in: query, description: "After complete, report the freshness of the view and every change to it.", schema: {type: boolean}}
@@ -670,7 +670,7 @@ paths:
       operationId: exportState
       summary: Export the cluster state of all types
       x-read-only: true
-      x-errors: [no_kv, not_loaded, ended, refused, busy]
+      x-errors: [no_kv, not_loaded, ended, stopping, refused, busy]
       responses:
         "200":
           description: A finite stream. The schema describes one line. Values and counters come first.
@@ -685,7 +685,7 @@ paths:
       operationId: backUpState
       summary: Export the cluster state in a form whose completeness an import can check
       x-read-only: true
-      x-errors: [no_kv, not_loaded, ended, refused, busy]
+      x-errors: [no_kv, not_loaded, ended, stopping, refused, busy]
       responses:
         "200":
           description: A finite stream. The schema describes one line. The version comes first, and the total last.
@@ -705,7 +705,7 @@ paths:
       summary: Import cluster state as new writes
       description: After the error unconfirmed, some or all keys were written. After any other error, none were.
       x-read-only: false
-      x-errors: [no_kv, not_loaded, ended, refused, busy, full, timeout, unconfirmed]
+      x-errors: [no_kv, not_loaded, ended, stopping, refused, busy, full, timeout, unconfirmed]
       parameters:
         - $ref: "#/components/parameters/prefix"
         - {name: key, in: query, description: Only this key. It cannot be combined with prefix., schema: {type: string}}
@@ -755,7 +755,7 @@ paths:
       operationId: listFields
       summary: List the fields of the typed cluster state
       x-read-only: true
-      x-errors: [no_kv, not_loaded, ended, refused, timeout]
+      x-errors: [no_kv, not_loaded, ended, stopping, refused, timeout]
       parameters:
         - {name: local, in: query, description: Use only the node's own schemas. A read-only address does so for all of /v1/fields., schema: {type: boolean}}
       responses:
@@ -780,7 +780,7 @@ paths:
       operationId: readField
       summary: Read one typed value
       x-read-only: true
-      x-errors: [unknown_field, unknown_key, no_kv, not_loaded, ended, refused, timeout]
+      x-errors: [unknown_field, unknown_key, no_kv, not_loaded, ended, stopping, refused, timeout]
       parameters:
         - $ref: "#/components/parameters/field"
         - $ref: "#/components/parameters/schemaMember"
@@ -798,7 +798,7 @@ paths:
       summary: Change one typed value
       description: Give exactly one of set, add and remove. After too_few and unconfirmed, the write was applied.
       x-read-only: false
-      x-errors: [unknown_field, no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy, timeout]
+      x-errors: [unknown_field, no_kv, not_loaded, full, too_few, unconfirmed, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -832,7 +832,7 @@ paths:
       operationId: listFieldEntries
       summary: List the keys and values of a field
       x-read-only: true
-      x-errors: [unknown_field, no_kv, not_loaded, ended, refused, timeout]
+      x-errors: [unknown_field, no_kv, not_loaded, ended, stopping, refused, timeout]
       parameters:
         - $ref: "#/components/parameters/field"
         - $ref: "#/components/parameters/schemaMember"
@@ -853,7 +853,7 @@ paths:
       operationId: followField
       summary: Follow the keys and values of a field
       x-read-only: true
-      x-errors: [unknown_field, busy, no_kv, not_loaded, ended, refused, timeout]
+      x-errors: [unknown_field, busy, no_kv, not_loaded, ended, stopping, refused, timeout]
       parameters:
         - $ref: "#/components/parameters/field"
         - $ref: "#/components/parameters/schemaMember"
@@ -875,7 +875,7 @@ paths:
       summary: Remove the keys of a field or message that no member uses
       description: It takes several writes. If it stops halfway, the error says how many keys were removed.
       x-read-only: false
-      x-errors: [unknown_field, no_kv, not_loaded, full, too_few, unconfirmed, ended, refused, busy, timeout]
+      x-errors: [unknown_field, no_kv, not_loaded, full, too_few, unconfirmed, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -906,7 +906,7 @@ paths:
       operationId: listMaps
       summary: List the sharded maps of all members
       x-read-only: false
-      x-errors: [pending, observer, ended, refused, busy, timeout]
+      x-errors: [pending, observer, ended, stopping, refused, busy, timeout]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
       responses:
         "200":
@@ -922,7 +922,7 @@ paths:
       operationId: getMapSchema
       summary: Get the schema of the values of a map
       x-read-only: false
-      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -943,7 +943,7 @@ paths:
       operationId: getMapEntry
       summary: Read a key of a map
       x-read-only: false
-      x-errors: [unknown_map, unknown_key, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, unknown_key, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -965,7 +965,7 @@ paths:
       summary: List a page of the keys and values of a map
       description: The keys are in ascending order of their bytes. One that exists throughout is on exactly one page.
       x-read-only: false
-      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -987,7 +987,7 @@ paths:
       summary: Write keys of a map
       description: After the error unconfirmed, some or all keys may have been written. After any other error, none were.
       x-read-only: false
-      x-errors: [unknown_map, conflict, unconfirmed, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, conflict, unconfirmed, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1009,7 +1009,7 @@ paths:
       summary: Delete a key of a map
       description: The key need not exist. After the error unconfirmed, it may have been deleted.
       x-read-only: false
-      x-errors: [unknown_map, conflict, unconfirmed, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, conflict, unconfirmed, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1029,7 +1029,7 @@ paths:
       summary: Save all maps and the cluster state of one instant
       description: If the backup fails after it has begun, its last line has the field failure, and the connection breaks.
       x-read-only: false
-      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1054,7 +1054,7 @@ paths:
       operationId: watchMap
       summary: Follow the keys of a map
       x-read-only: false
-      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      x-errors: [unknown_map, pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1083,7 +1083,7 @@ paths:
       operationId: call
       summary: Call a method on members
       x-read-only: false
-      x-errors: [no_match, observer, ended, refused, busy, timeout]
+      x-errors: [no_match, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1116,7 +1116,7 @@ paths:
       summary: Publish a message to a topic
       description: Without wait, the first messages of a process wait for up to 10 s until all members know that it publishes, and are unconfirmed for as long as they do not. The header Hearsay-Timeout, such as 500ms, limits that wait to half of its value.
       x-read-only: false
-      x-errors: [observer, ended, refused, busy, timeout, unconfirmed]
+      x-errors: [observer, ended, stopping, refused, busy, timeout, unconfirmed]
       requestBody:
         required: true
         content:
@@ -1146,7 +1146,7 @@ paths:
       operationId: subscribe
       summary: Follow the messages of a topic
       x-read-only: false
-      x-errors: [observer, ended, refused, busy, timeout]
+      x-errors: [observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1172,7 +1172,7 @@ paths:
       operationId: listMethods
       summary: Ask members which methods they handle
       x-read-only: false
-      x-errors: [no_match, observer, ended, refused, busy, timeout]
+      x-errors: [no_match, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1213,7 +1213,7 @@ paths:
       operationId: listOpenCalls
       summary: List the calls that the node waits for or handles
       x-read-only: true
-      x-errors: [ended, refused, timeout]
+      x-errors: [ended, stopping, refused, timeout]
       responses:
         "200":
           description: The calls, the oldest first.
@@ -1284,7 +1284,7 @@ paths:
       summary: Read a member's state in encoded form
       description: The annex of a placement is omitted because it contains a secret.
       x-read-only: true
-      x-errors: [unknown_member, ended, refused, timeout]
+      x-errors: [unknown_member, ended, stopping, refused, timeout]
       parameters: [{name: member, in: query, required: true, description: A node ID., schema: {type: string}}]
       responses:
         "200":
@@ -1313,7 +1313,7 @@ paths:
       operationId: diagnose
       summary: Collect findings from all members
       x-read-only: false
-      x-errors: [ended, refused, busy, timeout]
+      x-errors: [ended, stopping, refused, busy, timeout]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
       responses:
         "200":
@@ -1339,7 +1339,7 @@ paths:
         `answered` nor in `silent`. The node waits for up to 2 s. The header Hearsay-Timeout, such as 500ms,
         limits that to four fifths of its value.
       x-read-only: false
-      x-errors: [pending, observer, ended, refused, busy, timeout]
+      x-errors: [pending, observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1381,7 +1381,7 @@ paths:
       summary: Reload the configuration, as SIGHUP does
       description: An invalid configuration is rejected, and changes nothing.
       x-read-only: false
-      x-errors: [ended, refused, timeout, not_saved]
+      x-errors: [ended, stopping, refused, timeout, not_saved]
       requestBody: {$ref: "#/components/requestBodies/Empty"}
       responses:
         "200":
@@ -1420,7 +1420,7 @@ paths:
       summary: Merge the clusters of some nodes with this one
       description: The server sets no timeout.
       x-read-only: false
-      x-errors: [observer, ended, refused, busy, timeout]
+      x-errors: [observer, ended, stopping, refused, busy, timeout]
       requestBody:
         required: true
         content:
@@ -1436,7 +1436,7 @@ paths:
       operationId: forget
       summary: Remove a dead member
       x-read-only: false
-      x-errors: [not_dead, observer, ended, refused, timeout]
+      x-errors: [not_dead, observer, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -1452,7 +1452,7 @@ paths:
       operationId: quarantine
       summary: Make this node ignore a member or some addresses for a time
       x-read-only: false
-      x-errors: [invalid_quarantine, ended, refused, timeout]
+      x-errors: [invalid_quarantine, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -1471,7 +1471,7 @@ paths:
       operationId: release
       summary: Lift a quarantine
       x-read-only: false
-      x-errors: [invalid_quarantine, not_quarantined, ended, refused, timeout]
+      x-errors: [invalid_quarantine, not_quarantined, ended, stopping, refused, timeout]
       requestBody:
         required: true
         content:
@@ -1510,7 +1510,7 @@ paths:
         The node drains for up to half of the timeout, leaves and stops, as after SIGTERM. The leave continues if the client
         disconnects. If no other member has received the last writes, the error is unconfirmed, and the node has still stopped.
       x-read-only: false
-      x-errors: [ended, refused, timeout, unconfirmed]
+      x-errors: [ended, stopping, refused, timeout, unconfirmed]
       requestBody:
         required: true
         content:
@@ -1584,6 +1584,7 @@ components:
         - {const: no_kv, x-status: 501, description: The agent runs without -kv.}
         - {const: pending, x-status: 503, description: The node does not know its cluster yet. Try again later.}
         - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
+        - {const: stopping, x-status: 503, description: The node drains or leaves. Ask another node.}
         - {const: busy, x-status: 503, description: "Too many requests are waiting, or too many streams are open. Try again later."}
         - {const: timeout, x-status: 504, description: The node has not finished in time. It may still make the change.}
         - {const: unconfirmed, x-status: 504, description: The wait for the file or for other members has failed. The writes were applied. Those of a sharded map may have been.}

@@ -16,7 +16,7 @@ var (
 	// ErrLeaseLost means that the member could not renew its lease in time. Another member may lead a moment later.
 	ErrLeaseLost = errors.New("quorum: the lease has run out")
 	// ErrDraining means that the node drains or leaves.
-	ErrDraining = errors.New("quorum: the node is draining")
+	ErrDraining = locks.ErrDraining
 )
 
 // ErrHeld means that a call with [LeadOptions.Try] has found another holder.

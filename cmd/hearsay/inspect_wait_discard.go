@@ -73,7 +73,7 @@ func (c *waitCondition) finalRefusal(err error) error {
 		return nil
 	}
 	switch refusal.Code {
-	case admin.CodeTimeout, admin.CodeEnded, admin.CodeBusy:
+	case admin.CodeTimeout, admin.CodeEnded, admin.CodeStopping, admin.CodeBusy:
 		return nil
 	case admin.CodeBadRequest:
 		return cli.Usagef("%v", err)

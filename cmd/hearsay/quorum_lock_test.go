@@ -243,6 +243,22 @@ func TestAgentKeepsTheLockOfASilentClientForItsLease(t *testing.T) {
 }
 
 // The holder never stops by itself, and is killed when the supervisor would do that.
+func TestStoppingAgentSendsClientsOfLocksElsewhere(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		agents := h.startQuorum(t, t.TempDir())
+		client := h.clientOf(t, agents["a"].address)
+		l := acquire(t, client) // the stop waits for this holder
+		time.AfterFunc(time.Millisecond, func() { agents["a"].signal(syscall.SIGTERM) })
+		for _, name := range []string{"job", "other"} { // the first request is waiting when the stop begins
+			_, err := client.AcquireLock(t.Context(), name, admin.LockOptions{})
+			requireRefusal(t, err, admin.CodeStopping, "ask another node")
+		}
+		if err := client.ReleaseLock(t.Context(), "job", l.token); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestPlannedStopGivesAHolderTheWholeLeaveTimeout(t *testing.T) {
 	testenv.Slow(t)
 	const timeout = 20 * time.Second

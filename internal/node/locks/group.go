@@ -61,6 +61,9 @@ const MaxTTL = time.Hour
 // ErrHeld is quorum.ErrHeld.
 var ErrHeld = errors.New("quorum: the lock is held")
 
+// ErrDraining is quorum.ErrDraining.
+var ErrDraining = errors.New("quorum: the node is draining")
+
 // Tenure is the context of a lock's holder.
 type Tenure interface {
 	context.Context
