@@ -48,6 +48,9 @@ const (
 	maxListedNames = 8
 )
 
+// lastResort ranks the advice to recover below the remedies of the findings that are shown beside it, such as "hearsay join".
+const lastResort = "as the last resort, after all other remedies"
+
 // findings returns the present problems. A missing lease or voter usually returns soon, and counts only after patience.
 func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	var found []*hearsay.Finding
@@ -204,8 +207,8 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 	}
 	remedy := g.disksFirst("start these members with their data directories, or repair the network")
 	if g.mayNeedRecovery() {
-		remedy += "; only if their votes are lost for good, and all candidates that this member cannot reach are stopped, " +
-			"run on one remaining candidate: hearsay quorum recover"
+		remedy += "; " + lastResort + ", and only if their votes are lost for good, and all candidates that this member cannot reach " +
+			"are stopped, run on one remaining candidate: hearsay quorum recover"
 	}
 	problem := fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards",
 		len(missing), len(s.voters), namesOf(missing))
@@ -240,7 +243,8 @@ func (g *Group) blockedFounding() *hearsay.Finding {
 	var absent []string
 	if !slices.ContainsFunc(members, g.isRunning) {
 		absent = members
-		remedy = "start them, or repair the network; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
+		remedy = "start them, or repair the network; " + lastResort +
+			", and only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
 	}
 	return g.lacking(absent, findingForming,
 		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+

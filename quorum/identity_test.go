@@ -45,7 +45,7 @@ func TestStoredGroupPreventsAFoundingBeforeStart(t *testing.T) {
 		w.wantNoText(w.Node("b"), "quorum recover")
 		each(old, (*sim.Node).Crash)
 		w.run(time.Minute)
-		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2", "hearsay quorum recover")
+		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2", "as the last resort", "hearsay quorum recover")
 		close(proceed)
 		each(old, (*sim.Node).Start)
 		w.wantVoters(5)

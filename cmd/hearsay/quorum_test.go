@@ -66,6 +66,9 @@ func TestQuorumIsRecoveredAsItsFindingSays(t *testing.T) {
 			}
 			out := h.requireFailure(t, exitNotConverged, ": hearsay quorum recover\n", "quorum", "status")
 			requireAll(t, unaligned(out), "state no_leader", "a - persistent present", "b - persistent missing")
+			if freshness == "stale" {
+				requireAll(t, h.mustRun(t, "status"), "hearsay join", "as the last resort, after all other remedies, and only if their votes")
+			}
 			h.requireFailure(t, exitFailure, "only a leader can remove", "quorum", "remove", "b")
 			h.mustRun(t, "quorum", "recover")
 			if status := h.awaitQuorum(t, a.address); status.Recoveries != 1 {
