@@ -20,7 +20,7 @@ const (
 )
 
 // tooLarge is the log message about a path that does not carry whole datagrams. Small ones still arrive.
-const tooLarge = "datagram is too large for the path to its target: lower MaxDatagramBytes on every node"
+const tooLarge = "datagram is too large for the path to its target: lower udp.max_datagram_bytes on every node"
 
 // noJumbo is the log message about a path that does not carry Config.JumboBytes. Calls still work, so it is none of knownProblems.
 const noJumbo = "jumbo frames are too large for the path to their target, so calls use ordinary datagrams: raise the MTU, or lower udp.jumbo_bytes"

@@ -263,7 +263,7 @@ func TestOneWarningForDatagramsTooLargeForPath(t *testing.T) {
 		if err := node.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Count(log.String(), "MaxDatagramBytes"); got != 1 {
+		if got := strings.Count(log.String(), "lower udp.max_datagram_bytes"); got != 1 {
 			t.Errorf("%d warnings for 3 datagrams, want 1: %s", got, log.String())
 		}
 		if got := node.Info().Stats.Dropped[transport.DropSend]; got != 3 {
