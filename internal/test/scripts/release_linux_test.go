@@ -2,7 +2,6 @@ package scripts
 
 import (
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
@@ -23,8 +22,7 @@ esac
 func TestFilesOfAPreRelease(t *testing.T) {
 	testenv.Long(t)
 	c := newCheckout(t)
-	aboutAgent, _, _ := strings.Cut(manual.ReadFile(t, "docs/operate/systemd.md"), "## Run your own service")
-	installed := regexp.MustCompile(`deploy/[\w/]+\.\w+`).FindAllString(aboutAgent, -1)
+	installed := regexp.MustCompile(`deploy/[\w/]+\.\w+`).FindAllString(manual.ReadFile(t, "docs/operate/systemd.md"), -1)
 	for _, name := range append(installed, ".ci/release", ".ci/package", "deploy/package/nfpm.yaml", "LICENSE") {
 		c.write(name, manual.ReadFile(t, name))
 	}
