@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// MaxSize is the greatest number of members. It leaves some addresses for members that move.
+	// MaxSize is the greatest number of members.
 	MaxSize = 240
 	// joinBatch is the number of members that join at once. One by one, each join would cause a round
 	// of gossip of its own. All at once, they would overload a machine with few cores.
@@ -59,8 +59,8 @@ func NewCluster(programs Programs) *Cluster {
 	return &Cluster{Key: NewKey(), programs: programs, network: uint8(networks.Add(1))}
 }
 
-// NewAddress returns a loopback address that no member has had.
-func (c *Cluster) NewAddress() string {
+// newAddress returns a loopback address that no member has had.
+func (c *Cluster) newAddress() string {
 	c.hosts++
 	return fmt.Sprintf("127.%d.%d.%d:%d", 1+os.Getpid()%254, c.network, c.hosts, port)
 }
@@ -80,7 +80,7 @@ func (c *Cluster) add(modes []Mode) error {
 	first := max(len(c.Members), 1)
 	for _, mode := range modes {
 		c.Members = append(c.Members, nil)
-		if err := c.start(len(c.Members)-1, mode, c.NewAddress()); err != nil {
+		if err := c.start(len(c.Members)-1, mode, c.newAddress()); err != nil {
 			return err
 		}
 	}
@@ -129,8 +129,8 @@ func (c *Cluster) rejoin(p *Process) {
 
 // Restart starts a new process for the member with an index, whose last process has stopped, and lets
 // it join through the member with the index seed. It returns the time that Join took.
-func (c *Cluster) Restart(index int, mode Mode, address string, seed int) (time.Duration, error) {
-	if err := c.start(index, mode, address); err != nil {
+func (c *Cluster) Restart(index int, mode Mode, seed int) (time.Duration, error) {
+	if err := c.start(index, mode, c.Members[index].Address); err != nil {
 		return 0, err
 	}
 	return c.Members[index].join(c.Members[seed])

@@ -84,7 +84,7 @@ func (r restart) run(c *Cluster, mode Mode) error {
 		return err
 	}
 	time.Sleep(r.down)
-	if _, err := c.Restart(r.member, mode, old.Address, r.seed); err != nil {
+	if _, err := c.Restart(r.member, mode, r.seed); err != nil {
 		return err
 	}
 	_, err := c.Members[r.member].Do(control.Chatter, "")

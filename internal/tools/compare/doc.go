@@ -6,7 +6,7 @@
 //	make compare NAME=cluster   # clusters on real sockets
 //	make compare NAME=detector  # failure detection under faults, in virtual time
 //	make compare NAME=large     # one node among 10,000 synthetic members
-//	make compare NAME=calls     # calls, beside gRPC and the messages of serf and memberlist
+//	make compare NAME=calls     # calls, beside gRPC
 //	make compare NAME=topics    # topics, beside NATS
 //	make compare NAME=election  # leader election, beside etcd
 //	make compare NAME=map       # a map on disk and in memory, beside etcd and Redis

@@ -7,7 +7,6 @@ replace github.com/hearsay-gossip/hearsay => ../../..
 require (
 	github.com/bufbuild/protocompile v0.14.1
 	github.com/hashicorp/memberlist v0.7.0
-	github.com/hashicorp/serf v0.11.0
 	github.com/hearsay-gossip/hearsay v0.0.0
 	github.com/nats-io/nats.go v1.56.0
 	github.com/quic-go/quic-go v0.66.0
@@ -34,6 +33,7 @@ require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	github.com/hashicorp/go-multierror v1.1.1 // indirect
 	github.com/hashicorp/go-sockaddr v1.0.7 // indirect
+	github.com/hashicorp/go-uuid v1.0.1 // indirect
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/klauspost/compress v1.20.0 // indirect
 	github.com/miekg/dns v1.1.73 // indirect

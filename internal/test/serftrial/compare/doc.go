@@ -5,8 +5,4 @@
 // other load, and without other traffic on the loopback interface.
 //
 //	go run ./compare -n 16,128
-//
-// The performance targets for 128 processes on the bridge are that all see a crash within 5 s (median),
-// new tags within 0.2 s, and a new address within 2 s. Crash detection is borderline, especially just
-// after a join.
 package main

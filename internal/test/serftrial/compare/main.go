@@ -17,14 +17,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
-// minSize leaves healthy members beside the starved ones.
-const minSize = 2 * stalledMembers
+// minSize is the smallest cluster: a seed, and a member to kill.
+const minSize = 2
 
 var (
-	sizeList = flag.String("n", "16,128", "sizes of the clusters")
+	sizeList = flag.String("n", "16", "sizes of the clusters")
 	modeList = flag.String("modes", "plain,both,alone", "what is below serf: memberlist (plain), or a mode of the bridge")
 	samples  = flag.Int("samples", 5, "how often each time is measured")
-	isShort  = flag.Bool("short", false, "measure only the idle cluster, kills in it, and the joins after them")
 	logs     = flag.String("logs", "", "a folder for the log of each cluster")
 )
 
@@ -63,7 +62,6 @@ func run() error {
 		}
 	}
 	printTable(os.Stdout, columns)
-	printBars(os.Stdout, columns)
 	return err
 }
 

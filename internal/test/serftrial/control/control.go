@@ -7,7 +7,6 @@ type Verb string
 const (
 	Join       Verb = "join"    // joins the member at the address in the argument
 	Leave      Verb = "leave"   // leaves gracefully
-	SetTag     Verb = "tag"     // sets the tag "value" to the argument
 	Chatter    Verb = "chatter" // sends two user events a second from now on
 	Flush      Verb = "flush"   // only writes the reports that wait in the buffer
 	CountAlive Verb = "alive"   // answers with the number of members that serf shows as alive, and describes the others in Member
@@ -47,10 +46,9 @@ type Report struct {
 	At   int64
 	Text string `json:",omitempty"`
 
-	// Member, Address and Tag describe the member that has joined, changed, left or failed.
+	// Member and Address describe the member that has joined, changed, left or failed.
 	Member  string `json:",omitempty"`
 	Address string `json:",omitempty"`
-	Tag     string `json:",omitempty"`
 
 	// Began, Number and Error are the start and the result of a command.
 	Began  int64  `json:",omitempty"`

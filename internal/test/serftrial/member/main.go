@@ -25,7 +25,6 @@ import (
 )
 
 const (
-	tagName         = "value"
 	chatterInterval = 500 * time.Millisecond
 )
 
@@ -89,8 +88,6 @@ func (m *member) obey(command control.Command, result *control.Report) (err erro
 		_, err = m.serf.Join([]string{argument}, false)
 	case control.Leave:
 		err = errors.Join(m.serf.Leave(), m.serf.Shutdown())
-	case control.SetTag:
-		err = m.serf.SetTags(map[string]string{tagName: argument})
 	case control.Chatter:
 		go m.chatter()
 	case control.Flush:
@@ -154,7 +151,7 @@ func (m *member) follow(events <-chan serf.Event) {
 			for _, other := range event.Members {
 				if kind, ok := kinds[event.Type]; ok {
 					address := net.JoinHostPort(other.Addr.String(), strconv.Itoa(int(other.Port)))
-					m.out.report(control.Report{Kind: kind, Member: other.Name, Address: address, Tag: other.Tags[tagName]})
+					m.out.report(control.Report{Kind: kind, Member: other.Name, Address: address})
 				}
 			}
 		}

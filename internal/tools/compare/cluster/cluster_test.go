@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,11 +29,6 @@ func TestEveryVariantFillsEveryRow(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				serial, err := runCluster(plan{Library: v.library, Sealed: v.sealed, Size: minSize, OneByOne: true})
-				if err != nil {
-					t.Fatal(err)
-				}
-				got.merge(serial)
 				for _, r := range rows {
 					s, ok := got[r.metric]
 					ok = ok || v.library == nameMemberlist && (r.metric == writeAll || r.metric == writePayload)
@@ -48,6 +44,22 @@ func TestEveryVariantFillsEveryRow(t *testing.T) {
 	if lines := strings.Count(printed, "\n"); lines != len(rows)+2 || strings.Contains(printed, "NaN") {
 		t.Errorf("%d lines:\n%s", lines, printed)
 	}
+}
+
+// countingSocket counts the written datagrams.
+type countingSocket struct {
+	net.PacketConn
+	packets, bytes atomic.Uint64
+}
+
+func (s *countingSocket) WriteTo(b []byte, to net.Addr) (int, error) {
+	s.packets.Add(1)
+	s.bytes.Add(uint64(len(b)))
+	return s.PacketConn.WriteTo(b, to)
+}
+
+func (s *countingSocket) sent() traffic {
+	return traffic{packets: s.packets.Load(), packetBytes: s.bytes.Load()}
 }
 
 // The traffic of a hearsay node is computed from its counters and the framing. It must be equal to

@@ -79,19 +79,3 @@ func (c *countingConn) Write(b []byte) (int, error) {
 	c.bytes.Add(uint64(n))
 	return n, err
 }
-
-// countingSocket counts the written datagrams.
-type countingSocket struct {
-	net.PacketConn
-	packets, bytes atomic.Uint64
-}
-
-func (s *countingSocket) WriteTo(b []byte, to net.Addr) (int, error) {
-	s.packets.Add(1)
-	s.bytes.Add(uint64(len(b)))
-	return s.PacketConn.WriteTo(b, to)
-}
-
-func (s *countingSocket) sent() traffic {
-	return traffic{packets: s.packets.Load(), packetBytes: s.bytes.Load()}
-}

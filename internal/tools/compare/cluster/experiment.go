@@ -17,16 +17,12 @@ type plan struct {
 	Library string
 	Size    int
 	Sealed  bool
-	// OneByOne: each node starts when the previous one has joined.
-	OneByOne bool
 	// Quiet is the time for which the cluster is measured without updates.
 	Quiet time.Duration
 	// Updates, Leaves and Crashes are the numbers of these events.
 	Updates, Leaves, Crashes int
 	// SkipWrites omits the large updates that otherwise follow the small ones.
 	SkipWrites bool
-	// Calls replaces all other measurements, unless it is empty.
-	Calls callPlan
 }
 
 // The maximum times for which an event is awaited.
@@ -76,14 +72,11 @@ func runCluster(p plan) (samples, error) {
 			return nil, err
 		}
 		defer os.RemoveAll(dir)
-		library := tlsLibrary{name: p.Library, dir: dir, countsSocket: p.Calls.Broadcasts > 0}
+		library := tlsLibrary{name: p.Library, dir: dir}
 		if err := library.issue(p.Size); err != nil {
 			return nil, err
 		}
 		e.library = library
-	}
-	if p.Calls != (callPlan{}) {
-		return e.results, runCalls(e)
 	}
 	idle := currentFootprint()
 	if err := e.join(); err != nil {
@@ -137,18 +130,9 @@ func (e *experiment) startNodes() error {
 		return failed[0]
 	}
 	seed := e.nodes[0].address()
-	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
-	defer cancel()
 	var starting sync.WaitGroup
 	for i := 1; i < e.Size; i++ {
-		if !e.OneByOne {
-			starting.Go(func() { start(i, seed) })
-		} else {
-			start(i, seed)
-			if failed[i] == nil {
-				failed[i] = e.nodes[i].waitJoined(ctx)
-			}
-		}
+		starting.Go(func() { start(i, seed) })
 	}
 	starting.Wait()
 	for i, err := range failed {
@@ -167,12 +151,6 @@ func (e *experiment) join() error {
 		return err
 	}
 	took := await(begin, joinLimit, conditions(e.nodes, func(m member) bool { return m.seesAll(e.Size) }))
-	if e.OneByOne {
-		e.results.addTime(serialTime, benchreport.Percentile(took, 100))
-		e.settle()
-		e.results.add(serialPackets, float64(sent(e.nodes).packets))
-		return nil
-	}
 	e.results.addTime(joinTime, benchreport.Percentile(took, 100))
 	e.results.add(joinPackets, float64(sent(e.nodes).packetBytes))
 	e.settle()

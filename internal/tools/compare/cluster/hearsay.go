@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -30,11 +28,8 @@ const clusterName = "compare"
 // label is the entry of a member's Metadata that an update changes.
 const label = "meta"
 
-// The methods for messages and for queries.
-var (
-	tellMethod = hearsay.NewMethod[wire.BytesValue, wire.Empty]("compare/tell")
-	askMethod  = hearsay.NewMethod[wire.BytesValue, wire.BytesValue]("compare/ask")
-)
+// askMethod is the method of the comparison with gRPC.
+var askMethod = hearsay.NewMethod[wire.BytesValue, wire.BytesValue]("compare/ask")
 
 // hearsayLibrary starts nodes over UDP. If key is nil, they use plaintext.
 type hearsayLibrary struct {
@@ -77,17 +72,12 @@ func (l hearsayLibrary) transport() (udp.Config, uint64, error) {
 	return udp.Config{Listen: loopback, Keys: keys, JumboBytes: l.jumboBytes}, sealedFraming, err
 }
 
-// tlsLibrary starts nodes over QUIC or TCP, with the certificates in a folder.
+// tlsLibrary starts nodes over QUIC or TCP, with the certificates in a folder. Their traffic is that of the envelopes alone,
+// without the headers, acknowledgements and handshakes of the transport.
 type tlsLibrary struct {
 	name string // nameQUIC or nameTCP
 	dir  string
-	// countsSocket: the bytes are those of QUIC's socket, which then reads and writes one packet at a time. Otherwise
-	// they are those of the envelopes alone, without the headers, acknowledgements and handshakes of QUIC.
-	countsSocket bool
 }
-
-// quicReadBuffer is the size in bytes that quic-go asks for.
-const quicReadBuffer = 7 << 20
 
 // issue writes the certificates of a cluster.
 func (l tlsLibrary) issue(size int) error {
@@ -129,34 +119,17 @@ func (l tlsLibrary) start(id, seed string) (member, error) {
 func (l tlsLibrary) startQUIC(id, seed string) (member, error) {
 	cfg := quic.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")}
 	cfg.CertFile, cfg.KeyFile, cfg.CAFile = l.files(id)
-	var counted *countingSocket
-	if l.countsSocket {
-		socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(cfg.Listen))
-		if err != nil {
-			return nil, err
-		}
-		// QUIC cannot enlarge the buffer of a wrapped socket, and would print a warning.
-		_ = socket.SetReadBuffer(quicReadBuffer)
-		_ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true")
-		counted = &countingSocket{PacketConn: socket}
-		cfg.Listen, cfg.Conn = netip.AddrPort{}, counted
-	}
 	m, err := startHearsay(hearsay.Config{NodeID: id, Transport: cfg}, seed, 0)
 	if err != nil {
-		if counted != nil {
-			_ = counted.Close() // the transport may have closed it
-		}
 		return nil, err
 	}
-	m.socket = counted
 	return m, nil
 }
 
 type hearsayMember struct {
 	node     *hearsay.Node
 	framing  uint64
-	socket   *countingSocket // nil if the counters of the transport count
-	isStream bool            // the envelopes count as TCP payload
+	isStream bool // the envelopes count as TCP payload
 	// partial is the last view that has all members but does not show all of them as up.
 	partial *hearsay.View
 }
@@ -193,8 +166,6 @@ func (m *hearsayMember) seesGone(id string) bool {
 	return !other.Status.Live()
 }
 
-func (m *hearsayMember) waitJoined(ctx context.Context) error { return m.node.WaitJoined(ctx) }
-
 func (m *hearsayMember) update(_ context.Context, value string) error {
 	return m.node.Metadata().SetLabelsEntry(label, value)
 }
@@ -210,34 +181,5 @@ func (m *hearsayMember) sent() traffic {
 	if m.isStream {
 		return traffic{packets: stats.Sent, streamBytes: stats.SentBytes}
 	}
-	if m.socket != nil { // with the acknowledgements of QUIC among the packets, the cluster would never count as quiet
-		return traffic{packets: stats.Sent, packetBytes: m.socket.sent().packetBytes}
-	}
 	return traffic{packets: stats.Sent, packetBytes: stats.SentBytes + stats.Sent*m.framing}
-}
-
-func (m *hearsayMember) listen(arrived func()) error {
-	return errors.Join(
-		tellMethod.Handle(m.node, func(context.Context, *wire.BytesValue) (*wire.Empty, error) { arrived(); return nil, nil }),
-		askMethod.Handle(m.node, func(_ context.Context, r *wire.BytesValue) (*wire.BytesValue, error) { return r, nil }))
-}
-
-func (m *hearsayMember) tell(ctx context.Context, to node, payload []byte) error {
-	_, err := tellMethod.Call(ctx, m.node, to.id, &wire.BytesValue{Value: payload})
-	return err
-}
-
-func (m *hearsayMember) tellAll(ctx context.Context, payload []byte) error {
-	_, err := tellMethod.CallAll(ctx, m.node, &wire.BytesValue{Value: payload})
-	return err
-}
-
-func (m *hearsayMember) askAll(ctx context.Context, payload []byte, answered func()) error {
-	answers, err := askMethod.CallAll(ctx, m.node, &wire.BytesValue{Value: payload})
-	for _, a := range answers {
-		if a.Err == nil {
-			answered()
-		}
-	}
-	return err
 }

@@ -12,22 +12,12 @@
 // round does. With -data, the samples of a complete run are saved for "make plots"; .ci/figures has
 // the command behind the published results.
 //
-//	go run ./cluster -calls
+//	go run ./cluster -speed          # calls, with caller and receiver in one process
+//	go run ./cluster -speed -apart   # the same in two processes
 //
-// compares the calls of hearsay with the user events and queries of hashicorp's serf, and with
-// memberlist's SendReliable. A second table compares their CPU time and rate with those of gRPC, and of
-// quic-go without hearsay ("bare"). Of the flags for clusters, only -rounds applies.
-//
-//	go run ./cluster -speed                # only the second table
-//	go run ./cluster -speed -apart         # the same, with caller and receiver in two processes
-//	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
-//
-// The columns are grpc, udp, jumbo, quic, tcp and bare, and the rows small, medium, large, requests and responses.
-//
-// # Performance targets
-//
-// The row labels, or the lines below a table, give the targets. Not all of them are reached: see docs/benchmarks/data.md.
-// Targets do not affect the exit code.
+// compares the CPU time and the rate of hearsay's calls with those of gRPC, and of quic-go without hearsay ("bare").
+// Of the flags for clusters, only -rounds applies. The lines below the table give the targets. Not all of them are
+// reached: see docs/benchmarks/data.md. Targets do not affect the exit code.
 package main
 
 import (
@@ -58,7 +48,6 @@ func main() {
 	flag.IntVar(&c.full.Leaves, "leaves", 3, "number of nodes that leave, one after the other")
 	flag.IntVar(&c.full.Crashes, "crashes", 3, "number of nodes that crash, at the same time")
 	flag.StringVar(&c.only, "only", "", `run one variant, such as "hearsay" or "hearsay, QUIC"`)
-	flag.BoolVar(&c.oneByOne, "one-by-one", true, "also let the nodes join one after the other")
 	flag.BoolVar(&c.encrypted, "encrypted", false, "skip the plaintext variants")
 	flag.BoolVar(&c.repeat, "repeat", false, "measure everything in every round, not only in the first")
 	flag.Func("detail", "measure idle cost, large updates and leaves only at these `sizes` (default all)", func(list string) (err error) {
@@ -66,8 +55,7 @@ func main() {
 		return err
 	})
 	flag.StringVar(&c.data, "data", "", "write all samples to this JSON `file`")
-	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
-	speed := flag.Bool("speed", false, "only compare calls with gRPC and bare quic-go")
+	speed := flag.Bool("speed", false, "compare calls with gRPC and bare quic-go")
 	rows := speedRows
 	flag.Func("row", "beside gRPC, measure only the row with this `name`: small, medium, large, requests or responses", func(name string) error {
 		i := slices.IndexFunc(speedRows, func(r speedRow) bool { return r.name == name })
@@ -77,9 +65,7 @@ func main() {
 		rows = speedRows[i : i+1]
 		return nil
 	})
-	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, jumbo, quic, tcp or bare, a slash, and small, medium, large, requests or responses")
-	isApart := flag.Bool("apart", false, "beside gRPC, run the receiver in a process of its own; a profile then covers the caller")
-	profileFile := flag.String("o", "cpu.out", "the file for -profile")
+	isApart := flag.Bool("apart", false, "beside gRPC, run the receiver in a process of its own")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -96,15 +82,8 @@ func main() {
 		err = fmt.Errorf("-only %q: give one of %q", c.only, variants)
 	case *planned != "":
 		err = runPlan(*planned)
-	case *profile != "":
-		err = profileSpeed(ctx, columns, *profile, *profileFile)
 	case *speed:
 		err = compareSpeed(ctx, columns, rows, c.rounds)
-	case *calls:
-		if err = compareCalls(ctx, c.rounds); ctx.Err() == nil {
-			fmt.Println()
-			err = errors.Join(err, compareSpeed(ctx, columns, rows, c.rounds))
-		}
 	default:
 		err = c.run(ctx)
 	}
@@ -119,7 +98,6 @@ type comparison struct {
 	sizes     []int
 	rounds    int
 	only      string
-	oneByOne  bool
 	encrypted bool
 	repeat    bool
 	detailed  []int // nil means all sizes
@@ -174,11 +152,7 @@ func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 			if c.only != "" && c.only != v.String() || c.encrypted && !v.sealed && !v.hasCertificates() {
 				continue
 			}
-			err := run(v, c.plan(v, n, round))
-			if err == nil && c.oneByOne {
-				err = run(v, plan{Library: v.library, Sealed: v.sealed, Size: n, OneByOne: true})
-			}
-			if err != nil {
+			if err := run(v, c.plan(v, n, round)); err != nil {
 				return fmt.Errorf("%d nodes, %v: %w", n, v, err)
 			}
 		}

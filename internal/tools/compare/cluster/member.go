@@ -20,8 +20,6 @@ type member interface {
 	// seesGone reports whether another member is no longer among the live members.
 	seesGone(id string) bool
 
-	// waitJoined returns when a program would go on after the start of this member.
-	waitJoined(ctx context.Context) error
 	// update changes the metadata of this member. It may wait until the update was sent, or
 	// until ctx ends, which is not an error.
 	update(ctx context.Context, value string) error
@@ -31,26 +29,6 @@ type member interface {
 	crash()
 	// sent returns the traffic since the start.
 	sent() traffic
-}
-
-// receiver is a member that takes messages of the application.
-type receiver interface {
-	// listen makes the member call arrived for each message, and answer queries.
-	listen(arrived func()) error
-}
-
-// broadcaster is a member that reaches all members, including itself.
-type broadcaster interface {
-	// tellAll sends a message. It may return before the message has arrived.
-	tellAll(ctx context.Context, payload []byte) error
-	// askAll sends a query, and calls answered for each response. It returns when the library ends the query.
-	askAll(ctx context.Context, payload []byte, answered func()) error
-}
-
-// sender is a member that reaches one member reliably.
-type sender interface {
-	// tell sends a message. It may return before the message has arrived.
-	tell(ctx context.Context, to node, payload []byte) error
 }
 
 // traffic is the payload that a node has passed to the system, with framing and encryption. The
@@ -79,7 +57,6 @@ const (
 	nameQUIC       = "hearsay, QUIC"
 	nameTCP        = "hearsay, TCP"
 	nameMemberlist = "memberlist"
-	nameSerf       = "serf"
 	nameJumbo      = "hearsay, jumbo frames"
 	nameBare       = "bare quic-go"
 )
@@ -95,11 +72,8 @@ func openLibrary(name string, sealed bool) library {
 		key = make([]byte, 32)
 		rand.Read(key)
 	}
-	switch name {
-	case nameMemberlist:
+	if name == nameMemberlist {
 		return memberlistLibrary{key}
-	case nameSerf:
-		return serfLibrary{key}
 	}
 	return hearsayLibrary{key: key}
 }

@@ -53,7 +53,6 @@ type memberlistMember struct {
 	liveCount int
 	gone      map[string]bool   // members that have left or died
 	metas     map[string]string // by member
-	arrived   func()
 }
 
 func (m *memberlistMember) address() string {
@@ -81,9 +80,6 @@ func (m *memberlistMember) seesGone(id string) bool {
 	return m.gone[id]
 }
 
-// waitJoined has nothing to wait for, because Memberlist.Join blocks.
-func (m *memberlistMember) waitJoined(context.Context) error { return nil }
-
 func (m *memberlistMember) update(ctx context.Context, value string) error {
 	m.mu.Lock()
 	m.ownMeta = value
@@ -98,17 +94,6 @@ func (m *memberlistMember) leave(ctx context.Context) error {
 func (m *memberlistMember) crash() { _ = m.list.Shutdown() }
 
 func (m *memberlistMember) sent() traffic { return m.transport.sent() }
-
-func (m *memberlistMember) listen(arrived func()) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.arrived = arrived
-	return nil
-}
-
-func (m *memberlistMember) tell(_ context.Context, to node, payload []byte) error {
-	return m.list.SendReliable(to.member.(*memberlistMember).list.LocalNode(), payload)
-}
 
 // remaining returns the time until ctx ends, as a timeout for memberlist. 0 means no timeout.
 func remaining(ctx context.Context) time.Duration {
@@ -166,15 +151,9 @@ func (m *memberlistMember) NodeMeta(int) []byte {
 	return []byte(m.ownMeta)
 }
 
-// NotifyMsg implements memberlist.Delegate.
-func (m *memberlistMember) NotifyMsg([]byte) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.arrived()
-}
-
 // The other methods of memberlist.Delegate are not used.
 
+func (m *memberlistMember) NotifyMsg([]byte)                {}
 func (m *memberlistMember) GetBroadcasts(int, int) [][]byte { return nil }
 func (m *memberlistMember) LocalState(bool) []byte          { return nil }
 func (m *memberlistMember) MergeRemoteState([]byte, bool)   {}

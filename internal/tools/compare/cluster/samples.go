@@ -16,8 +16,6 @@ const (
 	settledPackets metric = "settled packet bytes"
 	settledStreams metric = "settled stream bytes"
 	settledCPU     metric = "settled CPU"
-	serialTime     metric = "serial join"
-	serialPackets  metric = "serial join packets"
 
 	updateHalf   metric = "update 50"
 	updateMost   metric = "update 99"
@@ -38,15 +36,6 @@ const (
 	quietAllocated  metric = "quiet allocated"
 	quietGoroutines metric = "quiet goroutines"
 	quietHeap       metric = "quiet heap"
-
-	firstCallBytes metric = "first call bytes"
-	laterCallBytes metric = "later call bytes"
-	askAnswered    metric = "ask answered"
-	askClosed      metric = "ask closed"
-	burstShare     metric = "burst share"
-	burstTime      metric = "burst time"
-	smallCall      metric = "small call"
-	largeCall      metric = "large call"
 
 	starved metric = "starved"
 )

@@ -2,25 +2,22 @@ package main
 
 import (
 	"context"
-	"errors"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"runtime"
-	"runtime/pprof"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // speedColumn is a way to make encrypted calls.
 type speedColumn struct {
-	name, label string // for -profile, and for the table
+	name, label string // for the code, and for the table
 	protocol
 }
 
@@ -36,7 +33,7 @@ var speedColumns = []speedColumn{
 
 // speedRow is a load of equal calls.
 type speedRow struct {
-	name, label       string // for -profile, and for the table
+	name, label       string // for -row, and for the table
 	request, response int    // bytes
 	calls, atOnce     int
 	// isRate: the result is MB per second. Otherwise it is the CPU time of both ends for each call, in µs.
@@ -64,8 +61,8 @@ const (
 	// warmUpShare is the number of measured calls for each call that precedes them. Those make the
 	// connection, and let windows and buffers grow.
 	warmUpShare = 8
-	// profileTime is the CPU time that a profile covers: 500 samples.
-	profileTime = 5 * time.Second
+	// callLimit is the maximum time of a call, and of the join before the first one.
+	callLimit = 10 * time.Second
 )
 
 // speedResults has the results of all rounds, by the names of column and row.
@@ -130,52 +127,6 @@ func (s speedResults) table() string {
 	return table
 }
 
-// profileSpeed repeats the measurement of one cell, such as "udp/large", and writes a CPU profile of it to a file.
-func profileSpeed(ctx context.Context, columns []speedColumn, cell, file string) (err error) {
-	c, r, err := findCell(columns, cell)
-	if err != nil {
-		return err
-	}
-	p, err := r.prepare(ctx, c)
-	if err != nil {
-		return err
-	}
-	defer p.close()
-	out, err := os.Create(file)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	if err := pprof.StartCPUProfile(out); err != nil {
-		return err
-	}
-	defer pprof.StopCPUProfile()
-	var results sample
-	for before := rusage.CPU(); rusage.CPU()-before < profileTime; {
-		result, err := r.measure(ctx, p)
-		if err != nil {
-			return err
-		}
-		results.Values = append(results.Values, result)
-	}
-	fmt.Printf("%s, %s: %s\n%s has the profile of %d calls\n", c.label, r.label, digits(results.median()), file, len(results.Values)*r.calls)
-	return nil
-}
-
-func findCell(columns []speedColumn, cell string) (speedColumn, speedRow, error) {
-	var names []string
-	for _, c := range columns {
-		for _, r := range speedRows {
-			name := c.name + "/" + r.name
-			if name == cell {
-				return c, r, nil
-			}
-			names = append(names, name)
-		}
-	}
-	return speedColumn{}, speedRow{}, fmt.Errorf("-profile %s: give one of %s", cell, strings.Join(names, ", "))
-}
-
 // prepare opens a pair that answers as r says, and warms it up.
 func (r speedRow) prepare(ctx context.Context, c speedColumn) (pair, error) {
 	p, err := openPair(c, randomBytes(r.response))
@@ -236,4 +187,10 @@ func (r speedRow) call(ctx context.Context, p pair, request []byte) error {
 		return fmt.Errorf("the response has %d bytes, want %d", len(response), r.response)
 	}
 	return err
+}
+
+func randomBytes(size int) []byte {
+	b := make([]byte, size)
+	rand.Read(b)
+	return b
 }

@@ -70,12 +70,3 @@ func TestFailedCallIsNoResult(t *testing.T) {
 		}
 	}
 }
-
-func TestProfileFindsItsCell(t *testing.T) {
-	if c, r, err := findCell(speedColumns, "quic/large"); err != nil || c.name != "quic" || r.name != "large" {
-		t.Errorf("found %s/%s, %v", c.name, r.name, err)
-	}
-	if _, _, err := findCell(speedColumns, "quic"); err == nil || !strings.Contains(err.Error(), "udp/responses") {
-		t.Errorf("the error is %v, want the names of all cells", err)
-	}
-}

@@ -49,8 +49,6 @@ var rows = []row{
 	{settledPackets, "UDP payload until the cluster is idle, KB", 1e3},
 	{settledStreams, "TCP payload until the cluster is idle, KB", 1e3},
 	{settledCPU, "CPU until the cluster is idle, ms", milli},
-	{serialTime, "the nodes join one by one: all see all members after, s", 1},
-	{serialPackets, "datagrams until the cluster is idle", 1},
 	{updateHalf, "an update of 100 bytes reaches half of the members, ms", milli},
 	{updateMost, "99 % of the members, ms", milli},
 	{updateAll, "all members, ms", milli},
@@ -110,9 +108,6 @@ func (r row) cell(s sample) string {
 	text := "–"
 	if middle := s.median(); !math.IsNaN(middle) {
 		text = digits(middle / r.unit)
-		if r.metric == firstCallBytes || r.metric == laterCallBytes { // their targets have two places
-			text = strconv.FormatFloat(middle/r.unit, 'f', 2, 64)
-		}
 	}
 	if s.Late > 0 {
 		text += fmt.Sprintf(" (%d of %d not in time)", s.Late, s.Late+len(s.Values))

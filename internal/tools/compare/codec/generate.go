@@ -41,11 +41,6 @@ func generate(ctx context.Context, module, schema string, s subject) error {
 	for _, message := range s.pooled {
 		vtOptions = append(vtOptions, "pool="+s.GooglePackage()+"."+message)
 	}
-	for _, folder := range []string{s.hearsayFolder(), s.googleFolder()} {
-		if err := os.RemoveAll(filepath.Join(module, folder)); err != nil { // of an earlier run with -keep
-			return err
-		}
-	}
 	for _, p := range []plugin{
 		{"protoc-gen-hearsay", s.hearsayFolder(), []string{"tests=false"}},
 		{"protoc-gen-go", s.googleFolder(), nil},

@@ -18,11 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/turns"
 )
 
-var (
-	checkout = flag.String("checkout", "../../..", "`folder` with the version of hearsay to measure")
-	keep     = flag.String("keep", "", "build in this `folder`, and keep the generated code and the program bin/measure")
-	isDryRun = flag.Bool("n", false, "only build the program; use it with -keep")
-)
+var checkout = flag.String("checkout", "../../..", "`folder` with the version of hearsay to measure")
 
 func main() {
 	// The program that measures gets these flags.
@@ -46,16 +42,13 @@ func main() {
 }
 
 func run(ctx context.Context, arguments []string) error {
-	folder := *keep
-	if folder == "" {
-		var err error
-		if folder, err = os.MkdirTemp("", "codec"); err != nil {
-			return err
-		}
-		defer os.RemoveAll(folder)
+	folder, err := os.MkdirTemp("", "codec")
+	if err != nil {
+		return err
 	}
+	defer os.RemoveAll(folder)
 	program, err := build(ctx, folder, *checkout)
-	if err != nil || *isDryRun {
+	if err != nil {
 		return err
 	}
 	command := exec.CommandContext(ctx, program, arguments...)

@@ -30,8 +30,6 @@ type contender interface {
 	role(ctx context.Context) role
 	// lead calls begin when it has the lock. It hands over when ctx ends.
 	lead(ctx context.Context, begin func()) error
-	// lock waits until it has the lock with a name.
-	lock(ctx context.Context, name string) (unlock func() error, err error)
 }
 
 // role is the part of a host in Raft.
@@ -44,13 +42,11 @@ const (
 )
 
 // A contender reads these commands, one in each line. It answers the first with a role. After the second, it prints holdsPrefix
-// and the Unix time in nanoseconds when it has the lock. It prints the same when it has finished one of the others (names.go).
+// and the Unix time in nanoseconds when it has the lock.
 const (
-	commandRole  = "role"
-	commandLead  = "lead"
-	commandHold  = "hold"
-	commandCycle = "cycle"
-	holdsPrefix  = "holds "
+	commandRole = "role"
+	commandLead = "lead"
+	holdsPrefix = "holds "
 )
 
 // runContender is the child process. Its working directory is that of the host.
@@ -64,13 +60,6 @@ func runContender(ctx context.Context, s system, host int) error {
 		return err
 	}
 	ended := make(chan error)
-	finish := func(err error) {
-		if err != nil {
-			ended <- err
-			return
-		}
-		reportHolding()
-	}
 	go func() {
 		commands := bufio.NewScanner(os.Stdin)
 		for commands.Scan() {
@@ -79,10 +68,6 @@ func runContender(ctx context.Context, s system, host int) error {
 				fmt.Println(c.role(ctx))
 			case commandLead:
 				go func() { ended <- c.lead(ctx, reportHolding) }()
-			case commandHold:
-				finish(holdNames(ctx, c, host))
-			case commandCycle:
-				finish(cycleLocks(ctx, c, host))
 			}
 		}
 		ended <- commands.Err()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -40,16 +39,11 @@ func etcdCommand(host int) []string {
 type etcdContender struct {
 	client *clientv3.Client
 	host   int
-	// session returns the session that all locks of the host share.
-	session func() (*concurrency.Session, error)
 }
 
 func openEtcd(host int) (contender, error) {
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{clientURL(host)}})
-	session := sync.OnceValues(func() (*concurrency.Session, error) {
-		return concurrency.NewSession(client, concurrency.WithTTL(leaseSeconds))
-	})
-	return etcdContender{client, host, session}, err
+	return etcdContender{client, host}, err
 }
 
 func (c etcdContender) role(ctx context.Context) role {
@@ -63,7 +57,7 @@ func (c etcdContender) role(ctx context.Context) role {
 }
 
 func (c etcdContender) lead(ctx context.Context, begin func()) error {
-	session, err := c.session()
+	session, err := concurrency.NewSession(c.client, concurrency.WithTTL(leaseSeconds))
 	if err != nil {
 		return err
 	}
@@ -78,13 +72,4 @@ func (c etcdContender) lead(ctx context.Context, begin func()) error {
 	case <-ctx.Done():
 		return election.Resign(context.Background()) // closing the session now would delay the successor by a write
 	}
-}
-
-func (c etcdContender) lock(ctx context.Context, name string) (unlock func() error, err error) {
-	session, err := c.session()
-	if err != nil {
-		return nil, err
-	}
-	mutex := concurrency.NewMutex(session, name)
-	return func() error { return mutex.Unlock(ctx) }, mutex.Lock(ctx)
 }

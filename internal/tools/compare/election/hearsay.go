@@ -61,20 +61,3 @@ func (c hearsayContender) lead(ctx context.Context, begin func()) error {
 	})
 	return errors.Join(err, c.node.Leave(context.Background()))
 }
-
-func (c hearsayContender) lock(ctx context.Context, name string) (unlock func() error, err error) {
-	ctx, release := context.WithCancel(ctx)
-	results := make(chan error, 1)
-	go func() {
-		results <- c.group.Lead(ctx, name, func(ctx context.Context, _ uint64) error {
-			results <- nil
-			<-ctx.Done()
-			return nil
-		})
-	}()
-	unlock = func() error {
-		release()
-		return <-results
-	}
-	return unlock, <-results
-}

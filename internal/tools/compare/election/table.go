@@ -36,17 +36,3 @@ func (t takeovers) row(name string) string {
 	cells = append(cells, benchreport.Fixed(t.ratio(), 2), fmt.Sprintf("%d, %d", len(t[systemHearsay]), len(t[systemEtcd])))
 	return benchreport.Row(cells...)
 }
-
-func idleTable(costs map[system][]usage) string {
-	table := benchreport.Header("Idle, sum of three hosts", "hearsay", "etcd and its contenders")
-	row := func(name string, value func(usage) float64) {
-		table += benchreport.Row(name, benchreport.SpreadOf(costs[systemHearsay], value), benchreport.SpreadOf(costs[systemEtcd], value))
-	}
-	row("CPU, ms/s", func(u usage) float64 { return u.cpuSeconds * 1000 })
-	row("Resident memory, MiB", func(u usage) float64 { return u.residentKiB / 1024 })
-	row("The same without mapped files, MiB", func(u usage) float64 { return u.anonymousKiB / 1024 })
-	row("Traffic with headers, kB/s", func(u usage) float64 { return u.bytes / 1000 })
-	row("Packets/s", func(u usage) float64 { return u.packets })
-	row("Disk writes, kB/s", func(u usage) float64 { return u.diskBytes / 1000 })
-	return table
-}

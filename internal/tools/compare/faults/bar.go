@@ -9,7 +9,7 @@ type bar struct {
 
 // isMissed judges the results. A run of hearsay that timed out misses every bar.
 func (b bar) isMissed(hearsay, memberlist summary) bool {
-	return hearsay.Runs > 0 && (hearsay.Late > 0 || !b.holds(hearsay, memberlist))
+	return hearsay.Late > 0 || !b.holds(hearsay, memberlist)
 }
 
 // atMost limits the mean.
@@ -22,9 +22,9 @@ func (m measure) exactly(value float64) bar {
 	return bar{m, number(value), func(s, _ summary) bool { return s.Min == value && s.Max == value }}
 }
 
-// atMostMemberlist compares the means, if memberlist has run.
+// atMostMemberlist compares the means.
 func (m measure) atMostMemberlist() bar {
-	return bar{m, "≤ memberlist", func(s, other summary) bool { return other.Runs == 0 || s.Mean <= other.Mean }}
+	return bar{m, "≤ memberlist", func(s, other summary) bool { return s.Mean <= other.Mean }}
 }
 
 // unlimited shows a measure, and demands only that no run times out.

@@ -16,8 +16,8 @@ const eventBuffer = 1024
 
 // hearsayLibrary is hearsay with its settings. Zero values are the defaults.
 type hearsayLibrary struct {
-	probeInterval, pauseTolerance time.Duration
-	quickReturn, logs             bool
+	pauseTolerance time.Duration
+	logs           bool
 }
 
 func (hearsayLibrary) name() string { return "hearsay" }
@@ -28,13 +28,9 @@ func (l hearsayLibrary) config(name string, h *host) hearsay.Config {
 		NodeID:         name,
 		Cluster:        "c",
 		Transport:      &hearsayTransport{host: h},
-		ProbeInterval:  l.probeInterval,
 		PauseTolerance: l.pauseTolerance,
-		QuickReturn:    l.quickReturn,
 	}
 }
-
-func (l hearsayLibrary) validate() error { return l.config("any", nil).Validate() }
 
 func (l hearsayLibrary) start(c *cluster, h *host) (member, error) {
 	config := l.config(c.nameOf(h.id), h)

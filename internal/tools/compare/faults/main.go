@@ -1,8 +1,8 @@
 // Command faults compares the failure detectors of hearsay and memberlist. Both run unmodified, on a network in
 // memory and in virtual time. docs/benchmarks/membership.md has the method and its limits.
 //
-//	make compare NAME=detector                                   # all tables; fails if hearsay misses a bar
-//	make compare NAME=detector FLAGS='pause -length 4s -n 5,64'  # one scenario
+//	make compare NAME=detector                       # all tables; fails if hearsay misses a bar
+//	make compare NAME=detector FLAGS='-title Pause'  # some experiments
 //
 // A [scenario] applies faults to a [cluster], whose members run on the hosts of a [network]. Each change of a view
 // enters a [history], and a [tally] compares that with what really happened. An [experiment] repeats a scenario, and
@@ -50,18 +50,10 @@ func runAsTest(f func(*testing.T)) {
 // report runs and prints what the options ask for. It writes the data even if a bar is missed.
 func report(w io.Writer, r *runner) error {
 	fmt.Fprintf(w, "%s\n\n", environment())
-	if r.scenario != nil {
-		r.explore(w)
-		return nil
-	}
 	data := newDataFile(r.arguments)
-	if r.includes(detectionPart) {
-		data.Detection = r.table(w, "Detection", detectionTable)
-	}
-	if r.includes(robustnessPart) {
-		data.Robustness = r.table(w, "Robustness", robustnessTable)
-	}
-	if r.includes(curvePart) {
+	data.Detection = r.table(w, "Detection", r.selected(detectionTable))
+	data.Robustness = r.table(w, "Robustness", r.selected(robustnessTable))
+	if r.title == "" {
 		data.Curve = r.curve(w)
 	}
 	return errors.Join(data.write(r.dataPath), missedBars(slices.Concat(data.Detection, data.Robustness)))

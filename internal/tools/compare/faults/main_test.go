@@ -13,9 +13,15 @@ var bothLibraries = []library{hearsayLibrary{}, memberlistLibrary{}}
 
 func TestEveryScenarioRunsToItsEnd(t *testing.T) {
 	r := newRunner(t, options{runs: 1})
-	for _, entry := range catalogue() {
+	isDone := map[reflect.Type]bool{}
+	for _, e := range slices.Concat(detectionTable, robustnessTable) {
+		kind := reflect.TypeOf(e.scenario)
+		if isDone[kind] {
+			continue
+		}
+		isDone[kind] = true
 		for _, l := range bothLibraries {
-			r.run(experiment{title: entry.name(), size: 5, scenario: entry.scenario}, l)
+			r.run(e, l)
 		}
 	}
 }
@@ -31,9 +37,9 @@ func TestLongPauseIsADeathForBothLibraries(t *testing.T) {
 }
 
 func TestTimeoutMissesEveryBar(t *testing.T) {
-	e := experiment{size: 3, runs: 1, scenario: &join{mtu: 1}, bars: []bar{timeToJoin.unlimited()}}
+	e := experiment{title: "Tiny packets", size: 3, runs: 1, scenario: &join{mtu: 1}, bars: []bar{timeToJoin.unlimited()}}
 	err := missedBars(newRunner(t, options{}).table(io.Discard, "", []experiment{e}))
-	if err == nil || !strings.Contains(err.Error(), "join -n=3 -mtu=1") {
+	if err == nil || !strings.Contains(err.Error(), `-title "Tiny packets"`) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -54,31 +60,26 @@ func TestBars(t *testing.T) {
 	}
 }
 
-func TestArgumentsReproduceEachExperiment(t *testing.T) {
-	for _, e := range slices.Concat(detectionTable, robustnessTable) {
-		line := arguments(e.scenario, e.size)
-		o, err := parseOptions(strings.Fields(line), io.Discard)
-		if err != nil || !reflect.DeepEqual(o.scenario, e.scenario) || !slices.Equal(o.sizes, []int{e.size}) {
-			t.Errorf("%s: got %+v and %v, want %+v", line, o.scenario, err, e.scenario)
+// The runner remembers outcomes by title and size, and the command for a missed bar selects by title.
+func TestTitleAndSizeIdentifyAnExperiment(t *testing.T) {
+	all, seen := slices.Concat(detectionTable, robustnessTable), map[trial]bool{}
+	for _, e := range all {
+		key := trial{title: e.title, size: e.size}
+		o, err := parseOptions([]string{"-title", e.title}, io.Discard)
+		if count := len(o.selected(all)); err != nil || seen[key] || count == len(all) {
+			t.Errorf("%+v: repeated: %v, selects %d experiments, %v", key, seen[key], count, err)
 		}
+		seen[key] = true
 	}
 }
 
 func TestBadArgumentsAreExplained(t *testing.T) {
 	for line, want := range map[string]string{
-		"crush":                      "give one of idle, join",
-		"-runs 2 crash":              "before all flags",
-		"-runs 0":                    "a whole number from 1",
-		"-only serf":                 "hearsay, memberlist",
-		"-part curve -data x":        "leave out -part",
-		"-data missing/x":            "use -data ../",
-		"crash -length 1s":           "not defined: -length",
-		"crash -n 5,1":               "from 2 to 1000",
-		"crash -n 16,3 -members 3":   "-n 4 or more",
-		"crash -pause-tolerance 1ms": "PauseTolerance",
-		"pause -length 6":            "a duration from 1ms",
-		"loss -loss 30":              "from 0 to 1",
-		"loss -loss NaN":             "from 0 to 1",
+		"crash":               "with -title",
+		"-title crush":        "no title has",
+		"-runs -1":            "a whole number from 1",
+		"-title Idle -data x": "leave out -title",
+		"-data missing/x":     "use -data ../",
 	} {
 		if _, err := parseOptions(strings.Fields(line), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)

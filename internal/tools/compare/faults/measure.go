@@ -35,18 +35,11 @@ var (
 	healthyUnavailable  = measure{"healthy members made unavailable", func(o outcome) float64 { return float64(o.available.healthyDrops) }}
 	timeUnavailable     = measure{"unavailable for, s", func(o outcome) float64 { return o.available.absence.Seconds() }}
 	timeToAvailable     = measure{"available again after, s", func(o outcome) float64 { return o.available.recovery.Seconds() }}
-	availabilityChanges = measure{"changes of availability", func(o outcome) float64 { return float64(o.available.viewChanges) }}
 
 	timeToJoin   = measure{"all views complete, s", func(o outcome) float64 { return o.joinTime.Seconds() }}
 	backlog      = measure{"datagrams that pile up", func(o outcome) float64 { return o.backlog }}
 	datagramRate = measure{"datagrams per member and second", func(o outcome) float64 { return o.datagramRate }}
 	byteRate     = measure{"bytes per member and second", func(o outcome) float64 { return o.byteRate }}
-
-	allMeasures = []measure{
-		timeToDead, impairedDeaths, healthyDeaths, timeDead, timeToLive, viewChanges,
-		timeToUnavailable, impairedUnavailable, healthyUnavailable, timeUnavailable, timeToAvailable, availabilityChanges,
-		timeToJoin, backlog, datagramRate, byteRate,
-	}
 )
 
 // summary is a measure over several runs.
@@ -57,9 +50,6 @@ type summary struct {
 }
 
 func (m measure) summarize(outcomes []outcome) summary {
-	if len(outcomes) == 0 {
-		return summary{}
-	}
 	s := summary{Min: m.of(outcomes[0]), Runs: len(outcomes)}
 	sum := 0.0
 	for _, o := range outcomes {
@@ -76,9 +66,6 @@ func (m measure) summarize(outcomes []outcome) summary {
 
 // String returns the mean, the range, and any timeouts.
 func (s summary) String() string {
-	if s.Runs == 0 {
-		return "–"
-	}
 	text := number(s.Mean)
 	if low, high := number(s.Min), number(s.Max); low != high {
 		text += fmt.Sprintf(" (%s–%s)", low, high)

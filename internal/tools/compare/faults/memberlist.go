@@ -23,9 +23,7 @@ const (
 
 // memberlistLibrary is memberlist with its settings. Zero values are its defaults for a LAN.
 type memberlistLibrary struct {
-	probeInterval time.Duration
 	suspicionMult int
-	noTCPPings    bool
 }
 
 func (memberlistLibrary) name() string { return "memberlist" }
@@ -41,12 +39,6 @@ func (l memberlistLibrary) start(c *cluster, h *host) (member, error) {
 	config.Logger = log.New(io.Discard, "", 0)
 	config.EnableCompression = c.sizesMatter
 	config.SuspicionMult = cmp.Or(l.suspicionMult, config.SuspicionMult)
-	config.DisableTcpPings = l.noTCPPings
-	if l.probeInterval > 0 { // in the proportions of the defaults
-		config.ProbeInterval = l.probeInterval
-		config.ProbeTimeout = l.probeInterval / 2
-		config.GossipInterval = l.probeInterval / 5
-	}
 
 	var err error
 	if m.list, err = memberlist.Create(config); err != nil {

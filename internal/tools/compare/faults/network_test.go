@@ -30,7 +30,7 @@ func wantElapsed(t *testing.T, begin time.Time, want time.Duration) {
 }
 
 func TestAddressesNameTheirHosts(t *testing.T) {
-	for id := range hostID(2 * maxSize) {
+	for id := range hostID(2000) {
 		if got := hostAt(id.address()); got != id {
 			t.Fatalf("host %d has the address of %d", id, got)
 		}

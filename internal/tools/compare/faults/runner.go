@@ -17,20 +17,18 @@ type runner struct {
 }
 
 type trial struct {
-	arguments string
-	library   library
+	title   string
+	size    int
+	library library
 }
 
 func newRunner(t *testing.T, o options) *runner {
 	return &runner{options: o, t: t, known: map[trial][]outcome{}}
 }
 
-// summarize returns a measure of an experiment. It is empty if the options exclude the library.
+// summarize returns a measure of an experiment.
 func (r *runner) summarize(e experiment, l library, m measure) summary {
-	if r.only != "" && r.only != l.name() {
-		return summary{}
-	}
-	key := trial{arguments(e.scenario, e.size), l}
+	key := trial{e.title, e.size, l}
 	if r.known[key] == nil {
 		r.known[key] = r.run(e, l)
 	}

@@ -9,9 +9,6 @@ import (
 // idle measures the traffic of a cluster in which nothing happens.
 type idle struct{ length time.Duration }
 
-func (*idle) name() string            { return "idle" }
-func (s *idle) declare(p *parameters) { p.length(&s.length) }
-
 func (s *idle) run(c *cluster) {
 	c.sizesMatter = true
 	c.form()
@@ -21,12 +18,6 @@ func (s *idle) run(c *cluster) {
 
 // join adds a member, optionally on a network that loses large packets without notice.
 type join struct{ mtu int }
-
-func (*join) name() string { return "join" }
-
-func (s *join) declare(p *parameters) {
-	p.count(&s.mtu, "mtu", 0, "packets of more bytes vanish; 0 is no limit")
-}
 
 func (s *join) run(c *cluster) {
 	c.sizesMatter = s.mtu > 0
@@ -39,9 +30,6 @@ func (s *join) run(c *cluster) {
 
 // leave makes a member leave in good order.
 type leave struct{}
-
-func (*leave) name() string        { return "leave" }
-func (*leave) declare(*parameters) {}
 
 func (*leave) run(c *cluster) {
 	c.form()
@@ -57,15 +45,6 @@ type crash struct {
 	how     condition // killed or silent
 }
 
-func (s *crash) name() string {
-	if s.how == killed {
-		return "kill"
-	}
-	return "crash"
-}
-
-func (s *crash) declare(p *parameters) { p.members(&s.members) }
-
 func (s *crash) run(c *cluster) {
 	c.form()
 	c.crash(s.members, s.how)
@@ -76,13 +55,6 @@ func (s *crash) run(c *cluster) {
 type growth struct {
 	starts int
 	length time.Duration
-}
-
-func (*growth) name() string { return "growth" }
-
-func (s *growth) declare(p *parameters) {
-	p.Var(sizeValue(&s.starts), "starts", "how many members start")
-	p.length(&s.length)
 }
 
 func (s *growth) run(c *cluster) {

@@ -9,30 +9,19 @@ import (
 // partition cuts members off from the others. For one member, that is an outage.
 type partition struct {
 	schedule
-	members   int
-	passesTCP bool
-}
-
-func (*partition) name() string { return "partition" }
-
-func (s *partition) declare(p *parameters) {
-	s.schedule.declare(p)
-	p.members(&s.members)
-	p.BoolVar(&s.passesTCP, "pass-tcp", s.passesTCP, "cut only UDP")
+	members int
 }
 
 func (s *partition) run(c *cluster) {
 	c.form()
 	c.impair(s.members)
-	cut := lose(func(p packet) bool { return c.crosses(p, s.members) && !(s.passesTCP && p.isTCP()) })
+	cut := lose(func(p packet) bool { return c.crosses(p, s.members) })
 	s.repeat(func() { c.inflict(cut, s.length) })
 	c.awaitRecovery()
 }
 
 // blip loses all packets. Every member counts as healthy.
 type blip struct{ schedule }
-
-func (*blip) name() string { return "blip" }
 
 func (s *blip) run(c *cluster) {
 	c.form()
@@ -54,13 +43,6 @@ type lossyMember struct {
 	loss      float64
 }
 
-func (s *lossyMember) name() string { return string(s.direction) + "-loss" }
-
-func (s *lossyMember) declare(p *parameters) {
-	s.schedule.declare(p)
-	p.share(&s.loss, "loss", "the share of packets that are lost")
-}
-
 func (s *lossyMember) run(c *cluster) {
 	c.form()
 	target := c.impair(1)[0].id
@@ -80,13 +62,6 @@ type lossyNetwork struct {
 	length time.Duration
 }
 
-func (*lossyNetwork) name() string { return "loss" }
-
-func (s *lossyNetwork) declare(p *parameters) {
-	p.share(&s.loss, "loss", "the share of packets that are lost")
-	p.length(&s.length)
-}
-
 func (s *lossyNetwork) run(c *cluster) {
 	c.form()
 	c.network.setFault(lose(func(packet) bool { return chance(s.loss) }))
@@ -100,13 +75,6 @@ func (s *lossyNetwork) run(c *cluster) {
 type farLinks struct {
 	roundTrip time.Duration
 	members   int
-}
-
-func (*farLinks) name() string { return "far" }
-
-func (s *farLinks) declare(p *parameters) {
-	p.duration(&s.roundTrip, "round-trip", 0, "the round-trip time of the long links")
-	p.membersOrAll(&s.members)
 }
 
 func (s *farLinks) run(c *cluster) {
@@ -130,14 +98,6 @@ type bufferbloat struct {
 	delay, length time.Duration
 }
 
-func (*bufferbloat) name() string { return "bufferbloat" }
-
-func (s *bufferbloat) declare(p *parameters) {
-	p.membersOrAll(&s.members)
-	p.duration(&s.delay, "delay", 0, "the delay of a full queue")
-	p.length(&s.length)
-}
-
 func (s *bufferbloat) run(c *cluster) {
 	const fillTime = 5 * time.Second
 	c.form()
@@ -155,13 +115,6 @@ func (s *bufferbloat) run(c *cluster) {
 
 // nat puts a member behind the filter of a NAT, which admits no TCP connections, and only datagrams that answer.
 type nat struct{ timeout, length time.Duration }
-
-func (*nat) name() string { return "nat" }
-
-func (s *nat) declare(p *parameters) {
-	p.duration(&s.timeout, "timeout", 0, "how long the filter admits answers to a datagram")
-	p.length(&s.length)
-}
 
 func (s *nat) run(c *cluster) {
 	c.form()
@@ -181,9 +134,6 @@ func (s *nat) run(c *cluster) {
 
 // reject makes a running member look killed, as a firewall does while it reloads.
 type reject struct{ length time.Duration }
-
-func (*reject) name() string            { return "reject" }
-func (s *reject) declare(p *parameters) { p.length(&s.length) }
 
 func (s *reject) run(c *cluster) {
 	c.form()

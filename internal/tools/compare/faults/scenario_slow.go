@@ -16,19 +16,6 @@ type stalls struct {
 	readTime time.Duration
 }
 
-func (s *stalls) name() string {
-	if s.kind == blocked {
-		return "block"
-	}
-	return "pause"
-}
-
-func (s *stalls) declare(p *parameters) {
-	s.schedule.declare(p)
-	p.members(&s.members)
-	p.duration(&s.readTime, "read-time", 0, "the time that these members need to read a datagram in a gap")
-}
-
 func (s *stalls) run(c *cluster) {
 	c.form()
 	var stalled sync.WaitGroup
@@ -47,13 +34,6 @@ func (s *stalls) run(c *cluster) {
 
 // slowCrash measures the price of patience: a member that was slow a moment ago crashes silently.
 type slowCrash struct{ length, gap time.Duration }
-
-func (*slowCrash) name() string { return "slow-crash" }
-
-func (s *slowCrash) declare(p *parameters) {
-	p.length(&s.length)
-	p.duration(&s.gap, "gap", 0, "the time from the end of the pause to the crash")
-}
 
 func (s *slowCrash) run(c *cluster) {
 	c.form()
@@ -79,21 +59,6 @@ func twentyOutages() *incidents {
 	s := twentyPauses()
 	s.areOutages = true
 	return s
-}
-
-func (s *incidents) name() string {
-	if s.areOutages {
-		return "mixed-outages"
-	}
-	return "mixed-pauses"
-}
-
-func (s *incidents) declare(p *parameters) {
-	p.members(&s.members)
-	p.count(&s.times, "times", 1, "the number of incidents")
-	p.duration(&s.shortest, "shortest", time.Millisecond, "the lower bound of their lengths")
-	p.duration(&s.longest, "longest", time.Millisecond, "the upper bound of their lengths")
-	p.duration(&s.interval, "interval", 0, "the least time from the start of one to the start of the next")
 }
 
 func (s *incidents) run(c *cluster) {

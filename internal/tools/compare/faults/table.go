@@ -9,7 +9,6 @@ import (
 // row is one measure of one experiment.
 type row struct {
 	Title, Measure      string
-	Arguments           string // run the scenario alone
 	Members             int
 	Hearsay, Memberlist summary
 	Bar                 string
@@ -17,9 +16,9 @@ type row struct {
 }
 
 func (r *runner) row(e experiment, b bar) row {
-	ours, theirs := r.summarize(e, r.hearsay, b.measure), r.summarize(e, r.memberlist, b.measure)
+	ours, theirs := r.summarize(e, hearsayLibrary{logs: r.logs}, b.measure), r.summarize(e, memberlistLibrary{}, b.measure)
 	return row{
-		Title: e.title, Measure: b.measure.label, Arguments: arguments(e.scenario, e.size), Members: e.size,
+		Title: e.title, Measure: b.measure.label, Members: e.size,
 		Hearsay: ours, Memberlist: theirs, Bar: b.text, Missed: b.isMissed(ours, theirs),
 	}
 }
@@ -37,21 +36,6 @@ func (r *runner) table(w io.Writer, title string, experiments []experiment) (row
 	return rows
 }
 
-// explore runs the scenario of the command line, and prints the measures that are not 0 throughout.
-func (r *runner) explore(w io.Writer) {
-	printHeader(w, "Scenario")
-	for _, size := range r.sizes {
-		e := experiment{title: r.scenario.name(), size: size, scenario: r.scenario}
-		for _, m := range allMeasures {
-			row := r.row(e, m.unlimited())
-			row.Missed = false // there is no bar
-			if row.Hearsay.Max > 0 || row.Memberlist.Max > 0 || m.label == healthyDeaths.label {
-				row.print(w)
-			}
-		}
-	}
-}
-
 func printHeader(w io.Writer, title string) {
 	fmt.Fprintln(w)
 	printCells(w, title, "n", "runs", "mean (range)", "hearsay", "memberlist", "bar")
@@ -62,7 +46,7 @@ func (r row) print(w io.Writer) {
 	if r.Missed {
 		bar += " MISSED"
 	}
-	printCells(w, r.Title, r.Members, max(r.Hearsay.Runs, r.Memberlist.Runs), r.Measure, r.Hearsay, r.Memberlist, bar)
+	printCells(w, r.Title, r.Members, r.Hearsay.Runs, r.Measure, r.Hearsay, r.Memberlist, bar)
 }
 
 func printCells(w io.Writer, cells ...any) {
@@ -74,11 +58,11 @@ func missedBars(rows []row) error {
 	var list strings.Builder
 	for _, r := range rows {
 		if r.Missed {
-			fmt.Fprintf(&list, "\n  %s: %s\n    make compare NAME=detector FLAGS='%s'", r.Title, r.Measure, r.Arguments)
+			fmt.Fprintf(&list, "\n  %s: %s\n    make compare NAME=detector FLAGS='-title %q'", r.Title, r.Measure, r.Title)
 		}
 	}
 	if list.Len() == 0 {
 		return nil
 	}
-	return fmt.Errorf("hearsay misses these bars; each command runs the scenario alone:%s", &list)
+	return fmt.Errorf("hearsay misses these bars; each command runs the experiment alone:%s", &list)
 }

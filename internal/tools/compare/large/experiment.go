@@ -92,8 +92,7 @@ func (e *experiment) withNode(ctx context.Context, phase string, roundTrip time.
 
 // afterJoin runs the phases of a node that has joined.
 func (e *experiment) afterJoin(ctx context.Context, node *child) error {
-	hasRoster := e.has("roster") && e.library == nameHearsay
-	if !e.has("quiet") && !e.has("restarts") && !hasRoster {
+	if !e.has("quiet") && !e.has("restarts") {
 		return nil
 	}
 	if e.results["join"].Complete == 0 {
@@ -107,16 +106,11 @@ func (e *experiment) afterJoin(ctx context.Context, node *child) error {
 			return err
 		}
 	}
-	if !e.has("restarts") && !hasRoster {
+	if !e.has("restarts") {
 		return nil
 	}
 	stop := e.restartMembers(ctx)
 	err := e.watch(ctx, node, "restarts")
-	if err == nil && hasRoster {
-		if _, err = node.ask(order{Action: actionRoster}); err == nil {
-			err = e.watch(ctx, node, "roster")
-		}
-	}
 	return errors.Join(err, stop())
 }
 

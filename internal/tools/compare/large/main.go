@@ -18,7 +18,6 @@
 //	far       another node joins with the round trip of -rtt; TCP is delayed, but has no slow start
 //	quiet     nothing changes
 //	restarts  each minute, 1 % of the members leave and start again
-//	roster    the same, while the node of hearsay runs an empty loop over hearsay.Rosters
 //
 // After its join, a node of memberlist gossips about each member that it has learnt, for many minutes. The command lets it
 // send all that at once before the next phase. Its periodic exchange of all members over TCP is rare in a large cluster,
@@ -51,7 +50,7 @@ const (
 
 var (
 	libraries = []string{nameMemberlist, nameHearsay}
-	allPhases = []string{"join", "far", "quiet", "restarts", "roster"}
+	allPhases = []string{"join", "far", "quiet", "restarts"}
 )
 
 // The range of -n. The table of hearsay has room for 65,536 members.
@@ -72,7 +71,7 @@ type plan struct {
 func main() {
 	var p plan
 	flag.IntVar(&p.size, "n", 10_000, "number of synthetic members")
-	flag.DurationVar(&p.length, "for", 20*time.Second, "length of the phases quiet, restarts and roster")
+	flag.DurationVar(&p.length, "for", 20*time.Second, "length of the phases quiet and restarts")
 	flag.DurationVar(&p.joinLimit, "join-limit", 30*time.Second, "longest wait for a join")
 	flag.DurationVar(&p.roundTrip, "rtt", 80*time.Millisecond, "round trip in the phase far")
 	flag.StringVar(&p.profiles, "profiles", "", "write profiles of the node's CPU and heap for each phase into this folder")

@@ -38,11 +38,10 @@ type order struct {
 }
 
 const (
-	actionJoin   = "join"
-	actionWait   = "wait"
-	actionHeap   = "heap"
-	actionPing   = "ping"   // memberlist: ping the seed many times
-	actionRoster = "roster" // hearsay: begin a loop over Rosters
+	actionJoin = "join"
+	actionWait = "wait"
+	actionHeap = "heap"
+	actionPing = "ping" // memberlist: ping the seed many times
 )
 
 // report is what the node has measured during an order.
@@ -108,12 +107,6 @@ func (n *node) obey(ctx context.Context, o order, r *report) error {
 			_, _ = n.memberlist.Ping(memberID(0), udpAddress(n.Seed)) // the gossip is sent, also without an answer
 		}
 		return nil
-	case actionRoster:
-		rosters, err := hearsay.Rosters(ctx, n.hearsay, n.hearsay.Metadata())
-		if err == nil {
-			go rosters(func(*hearsay.RosterView[hearsay.Metadata]) bool { return true })
-		}
-		return err
 	}
 	return fmt.Errorf("BUG: unknown order %q", o.Action)
 }
@@ -217,7 +210,7 @@ func (n *node) states() (count int) {
 	}
 	if n.hearsay != nil {
 		for m := range n.hearsay.View().Members() {
-			if state, ok := n.hearsay.Metadata().Of(m.ID); ok { // View would keep the message, as the phase roster does
+			if state, ok := n.hearsay.Metadata().Of(m.ID); ok { // View would keep the message
 				add(len(state.Labels[label]))
 			}
 		}

@@ -19,8 +19,7 @@ type row struct {
 	cell         func(outcome) string
 }
 
-// rows returns the rows of one library, whose results some cells need.
-func rows(p *plan, r results) []row {
+func rows(p *plan) []row {
 	seconds := func(d time.Duration) string {
 		if d == 0 {
 			return "over " + digits(p.joinLimit.Seconds())
@@ -51,11 +50,7 @@ func rows(p *plan, r results) []row {
 	}
 	return slices.Concat(
 		join("join", "join on loopback"), join("far", fmt.Sprintf("join with a round trip of %v", p.roundTrip)),
-		steady("quiet", "quiet"), steady("restarts", "1 % restarts a minute"),
-		[]row{
-			{"roster", "the same with an empty loop over `Rosters`: additional CPU, ms/s", func(o outcome) string { return digits(cpu(o) - cpu(r["restarts"])) }},
-			{"roster", "heap, MB", heap},
-		})
+		steady("quiet", "quiet"), steady("restarts", "1 % restarts a minute"))
 }
 
 // partOf says whether the node counted as joined with only a part of the members, or of their state.
@@ -74,12 +69,12 @@ func table(p *plan, columns []results) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "### One node among %d members\n\n", p.size)
 	b.WriteString(benchreport.Header(append([]string{""}, p.libraries[:len(columns)]...)...))
-	for i, r := range rows(p, nil) {
+	for _, r := range rows(p) {
 		cells, isMeasured := []string{r.label}, false
 		for _, column := range columns {
 			cell := "–"
 			if o, ok := column[r.phase]; ok {
-				cell, isMeasured = rows(p, column)[i].cell(o), true
+				cell, isMeasured = r.cell(o), true
 			}
 			cells = append(cells, cell)
 		}

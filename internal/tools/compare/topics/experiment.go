@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
-	"math"
 	"time"
 )
 
 const (
 	// lead is the time in which all members get their orders.
 	lead = 50 * time.Millisecond
-	// grace is how long after the end of a trial a message still counts as on time. More would measure the queues.
+	// grace is how long after the end of a trial messages are awaited, before the members are asked whether more come.
 	grace = 250 * time.Millisecond
 	// settlePerMember lets the gossip about the start end.
 	settlePerMember = 10 * time.Millisecond
@@ -25,18 +23,17 @@ type result struct {
 	// cpu is that of all processes, for one message.
 	cpu                  time.Duration
 	publishing, delivery []time.Duration
-	// lost counts the deliveries that were missing when no more came, and late those that were not on time.
-	lost, late   int
-	greatestRate int
+	// lost counts the deliveries that were missing when no more came.
+	lost int
 }
 
 // runRound starts a cluster, so that the other product is not running meanwhile.
-func runRound(ctx context.Context, p product, s shape, withSearch bool) (_ result, err error) {
+func runRound(ctx context.Context, p product, s shape) (_ result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, roundLimit+*roundTime)
 	defer cancel()
 	defer func() {
 		if err != nil && ctx.Err() != nil { // which has killed the processes
-			err = fmt.Errorf("the round has not finished: %w: use an idle machine, or follow the trials with -v", ctx.Err())
+			err = fmt.Errorf("the round has not finished: %w: use an idle machine", ctx.Err())
 		}
 	}()
 	c := &cluster{shape: s}
@@ -48,11 +45,7 @@ func runRound(ctx context.Context, p product, s shape, withSearch bool) (_ resul
 		return result{}, err
 	}
 	time.Sleep(time.Duration(s.members) * settlePerMember)
-	r, err := c.run(*rate, *roundTime, true)
-	if err == nil && withSearch {
-		r.greatestRate, err = c.greatestRate()
-	}
-	return r, err
+	return c.run(*rate, *roundTime, true)
 }
 
 // warmUp returns when every publisher reaches every member.
@@ -63,28 +56,6 @@ func (c *cluster) warmUp() error {
 		}
 	}
 	return errors.New("some members get no messages")
-}
-
-// greatestRate raises the rate in steps of √2, and returns the last one at which all messages have arrived on time. It ends
-// with the second failure. A bisection would begin trials with the backlog of a severe overload.
-func (c *cluster) greatestRate() (passed int, _ error) {
-	next := max(250, 1_024_000/float64(c.members*c.members))
-	for range 2 {
-		if err := c.warmUp(); err != nil {
-			return 0, err
-		}
-		for ; ; next *= math.Sqrt2 {
-			r, err := c.run(int(next), *trialTime, false)
-			if err != nil {
-				return 0, err
-			}
-			if r.lost+r.late > 0 {
-				break
-			}
-			passed = int(next)
-		}
-	}
-	return passed, nil
 }
 
 // run runs one trial.
@@ -113,12 +84,8 @@ func (c *cluster) run(rate int, length time.Duration, isTimed bool) (result, err
 	r := result{cpu: (after - before) / time.Duration(max(t.Messages, 1))}
 	for _, report := range reports {
 		r.lost += t.Messages - report.Received
-		r.late += report.Late
 		r.publishing = append(r.publishing, report.Publishing...)
 		r.delivery = append(r.delivery, report.Delivery...)
-	}
-	if *isVerbose {
-		log.Printf("%d messages a second for %v: %d deliveries lost, %d late, %v of CPU", rate, length, r.lost, r.late, after-before)
 	}
 	return r, err
 }

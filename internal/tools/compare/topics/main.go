@@ -34,8 +34,6 @@ var (
 	rounds    = flag.Int("rounds", 3, "rounds for each product; the table has their medians and ranges")
 	rate      = flag.Int("rate", 2000, "messages a second, of all publishers together")
 	roundTime = flag.Duration("each", 2*time.Second, "length of a round")
-	trialTime = flag.Duration("trial", time.Second, "length of a trial in the search for the greatest rate; 0 omits the search")
-	isVerbose = flag.Bool("v", false, "log each trial")
 	asMember  = flag.String("member", "", "run as one member of this product; the comparison sets it")
 )
 
@@ -74,9 +72,6 @@ func compare(ctx context.Context) error {
 		benchreport.MeasuredWith, benchreport.VersionIn(version), nats.Version, benchreport.Environment())
 	titles := []string{"Members", "Publishers", "System",
 		"CPU per message, µs", "Publish: p50, µs", "p99, µs", "Delivery: p50, ms", "p99, ms", "Missing"}
-	if *trialTime > 0 {
-		titles = append(titles, "Greatest rate, 1/s")
-	}
 	fmt.Print(benchreport.HeaderWithText([]int{2}, titles...))
 	for _, s := range all {
 		if err := compareShape(ctx, s); err != nil {
@@ -89,9 +84,9 @@ func compare(ctx context.Context) error {
 // compareShape alternates between the products, and prints a row for each.
 func compareShape(ctx context.Context, s shape) error {
 	products, results := []product{productHearsay, productNATS}, map[product][]result{}
-	for round := range *rounds {
+	for range *rounds {
 		for _, p := range products {
-			r, err := runRound(ctx, p, s, round == 0 && *trialTime > 0)
+			r, err := runRound(ctx, p, s)
 			if err != nil {
 				return fmt.Errorf("%s with %d members: %w", p, s.members, err)
 			}
@@ -119,8 +114,5 @@ func printRow(p product, s shape, results []result) {
 		cell(time.Millisecond, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 50) }),
 		cell(time.Millisecond, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 99) }),
 		lost}
-	if *trialTime > 0 {
-		cells = append(cells, results[0].greatestRate)
-	}
 	fmt.Print(benchreport.Row(cells...))
 }

@@ -44,7 +44,7 @@ func (t trial) deadline() time.Time { return t.Start.Add(t.Length + grace) }
 
 // report is what a member has seen of the present trial. Delivery omits its own messages.
 type report struct {
-	Received, Late       int
+	Received             int
 	Publishing, Delivery []time.Duration
 }
 
@@ -144,9 +144,6 @@ func (m *member) receive(message []byte) {
 		m.trial, m.report = trial{Number: number, Start: now}, report{}
 	}
 	m.report.Received++
-	if now.After(m.trial.deadline()) {
-		m.report.Late++
-	}
 	if m.trial.IsTimed && int(binary.BigEndian.Uint32(message[publisherAt:])) != m.Index {
 		sent := time.Unix(0, int64(binary.BigEndian.Uint64(message[timeAt:])))
 		m.report.Delivery = append(m.report.Delivery, now.Sub(sent))

@@ -11,9 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"runtime"
-	"runtime/pprof"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
@@ -29,18 +27,14 @@ const (
 type Options struct {
 	rounds  int
 	each    time.Duration
-	only    string
 	hasBars bool
-	profile string
 }
 
 // Register declares the flags.
 func (o *Options) Register(flags *flag.FlagSet) {
 	flags.IntVar(&o.rounds, "rounds", 11, "turns of each codec, of which the median counts")
 	flags.DurationVar(&o.each, "each", 50*time.Millisecond, "CPU time of a turn, which should span several garbage collections")
-	flags.StringVar(&o.only, "only", "", "measure only the rows that match this `regexp`, as in 'Temporal.*500.*Decode'")
 	flags.BoolVar(&o.hasBars, "bars", true, "fail if hearsay misses a bar")
-	flags.StringVar(&o.profile, "cpuprofile", "", "write a profile of all codecs to this `file`; it makes the times coarse")
 }
 
 // A Comparison returns the rows of one message type. It fails if the codecs disagree about an input.
@@ -62,45 +56,15 @@ func (o Options) run(comparisons []Comparison) error {
 	if o.rounds < 1 || o.each <= 0 {
 		return errors.New("-rounds and -each must be above zero")
 	}
-	rows, err := o.selectRows(comparisons)
-	if err != nil {
-		return err
-	}
-	if o.profile != "" {
-		file, err := os.Create(o.profile)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		if err := pprof.StartCPUProfile(file); err != nil {
-			return err
-		}
-		defer pprof.StopCPUProfile()
-	}
-	return o.printTable(os.Stdout, rows)
-}
-
-func (o Options) selectRows(comparisons []Comparison) ([]Row, error) {
-	only, err := regexp.Compile(o.only)
-	if err != nil {
-		return nil, fmt.Errorf("-only: %w", err)
-	}
-	var selected []Row
+	var all []Row
 	for _, comparison := range comparisons {
 		rows, err := comparison()
 		if err != nil {
-			return nil, err
+			return err
 		}
-		for _, r := range rows {
-			if only.MatchString(r.name()) {
-				selected = append(selected, r)
-			}
-		}
+		all = append(all, rows...)
 	}
-	if len(selected) == 0 {
-		return nil, fmt.Errorf("-only: no row matches %q: use words of the columns Message and Operation", o.only)
-	}
-	return selected, nil
+	return o.printTable(os.Stdout, all)
 }
 
 // printTable measures the rows, and returns the missed bars.
