@@ -43,10 +43,10 @@
 //	  quorum: {expect: 3}
 //	  metrics: ":9746"
 //
-// Settings, flags and exit codes are those of "hearsay agent". [App.Job] runs a function periodically on one member. [Run] is for a
-// program that keeps its own main function, flags or server, and package [github.com/hearsay-gossip/hearsay/app/apptest] runs the
-// same start function in the simulator. The [guide] has the details. The package is optional: all that it starts can also be
-// started by hand.
+// Settings, flags and exit codes are those of "hearsay agent". [JSON] serves generated messages, and [App.Job] runs a function
+// periodically on one member. [Run] is for a program that keeps its own main function, flags or server, and package
+// [github.com/hearsay-gossip/hearsay/app/apptest] runs the same start function in the simulator. The [guide] has the details. The
+// package is optional: all that it starts can also be started by hand.
 //
 // [pastebin]: https://github.com/hearsay-gossip/hearsay/tree/main/examples/pastebin
 // [guide]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/app.md

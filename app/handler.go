@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"regexp"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
@@ -21,15 +22,15 @@ import (
 //	413          the input is too large, also for http.MaxBytesReader
 //	400          the input is refused for another reason, as with sharded.ErrInvalid
 //	404          sharded.ErrNotFound
-//	409          sharded.ErrConflict
+//	409          sharded.ErrConflict and sharded.ErrTaken
 //	503          the cluster cannot serve the operation now, and it had no effect, as with hearsay.ErrNotCalled
 //	504          a member has not answered, or a context has ended
 //	500          any other error
 //
 // The status describes the operation that has failed: earlier writes of the handler remain.
 //
-// With a status below 500, the client also gets the text of the error. The text of any other error can name members, files and the
-// keys of other clients, so it goes to slog's default logger instead.
+// With a status below 500, the client also gets the text of the error, without the names of hearsay's packages and methods. The text of
+// any other error can name members, files and the keys of other clients, so it goes to slog's default logger instead.
 //
 // If the response has begun, an error breaks it off, so that the client does not take a part for the whole. To hijack the connection or
 // set a deadline, use [http.NewResponseController].
@@ -42,7 +43,7 @@ func (f HandlerFunc) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		return
 	}
-	status, text := statusOf(err), err.Error()
+	status, text := statusOf(err), plainText(err)
 	if status >= http.StatusInternalServerError {
 		slog.WarnContext(r.Context(), "request failed", "method", r.Method, "pattern", r.Pattern, "status", status, "error", err)
 		text = http.StatusText(status)
@@ -62,7 +63,7 @@ var errorStatuses = []struct {
 	{http.StatusRequestEntityTooLarge, []error{hearsay.ErrTooLarge, clusterstate.ErrTooLarge}},
 	{http.StatusBadRequest, []error{sharded.ErrInvalid, clusterstate.ErrInvalid, replica.ErrInvalid}},
 	{http.StatusNotFound, []error{sharded.ErrNotFound}},
-	{http.StatusConflict, []error{sharded.ErrConflict}},
+	{http.StatusConflict, []error{sharded.ErrConflict, sharded.ErrTaken}},
 	{http.StatusServiceUnavailable, []error{
 		hearsay.ErrNotCalled, sharded.ErrMoved, hearsay.ErrClosed, clusterstate.ErrNotLoaded, clusterstate.ErrFull,
 	}},
@@ -84,6 +85,19 @@ func statusOf(err error) int {
 		}
 	}
 	return http.StatusInternalServerError
+}
+
+// origins matches the parts of an error that tell a programmer where it arose. They are found in the text, because that is all that
+// arrives of an error on another member. The protobuf module varies the space after its name on purpose.
+var origins = regexp.MustCompile(`(?m)(^|: )(?:(?:hearsay|sharded|clusterstate|replica|wire|wirejson|proto|http|call "[^"]*"|` +
+	regexp.QuoteMeta(hearsay.ErrTooLarge.Error()) + `):[ \x{a0}])+`)
+
+// plainText returns the cause of an error, for a client.
+func plainText(err error) string {
+	if remote, ok := errors.AsType[*hearsay.HandlerError](err); ok {
+		err = remote // the error of a call also names the member
+	}
+	return origins.ReplaceAllString(err.Error(), "$1")
 }
 
 // watchedResponse notes when it is too late for the status of an error.

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/app/apptest"
+	pb "github.com/hearsay-gossip/hearsay/docs/snippets/internal/gen"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -21,151 +21,176 @@ import (
 
 // This file has the code of docs/guides/map-indexes.md.
 
-type Text = wire.StringValue
-
-// directory has users, each with a name that no other has.
+// directory has users by their IDs.
 type directory struct {
-	users  *sharded.Map[Text] // the name of each ID, or an empty one
-	claims *sharded.Map[Text] // the ID that has last wanted each name
+	users  *sharded.Map[pb.User]
+	teams  *sharded.Map[wire.Empty]       // the index: a key TEAM/ID for each user
+	emails *sharded.Map[wire.StringValue] // the claims: the ID that has last asked for each email
 }
 
-var errTaken = hearsay.WithCode(errors.New("the name is taken"), http.StatusConflict)
+func openDirectory(a *app.App) (directory, error) {
+	users, usersErr := app.Map(a, pb.UserMap)
+	teams, teamsErr := app.Map(a, sharded.Declare[wire.Empty]("teams"))
+	emails, emailsErr := app.Map(a, sharded.Declare[wire.StringValue]("emails"))
+	return directory{users, teams, emails}, errors.Join(usersErr, teamsErr, emailsErr)
+}
 
-// setName gives a name to a user who exists.
-func (d directory) setName(ctx context.Context, id, name string) error {
-	return d.users.Modify(ctx, id, func(user *sharded.Item[Text]) error {
-		if user.Value == nil {
+// index claims the email of a user, and adds the user to the index. It runs before Modify writes the item.
+func (d directory) index(ctx context.Context, item *sharded.Item[pb.User]) error {
+	if err := d.users.Claim(ctx, d.emails, (*pb.User).GetEmail, item); err != nil {
+		return err
+	}
+	return d.teams.Put(ctx, item.Value.Team+"/"+item.Key, &wire.Empty{}, 0)
+}
+
+// change edits a user who exists.
+func (d directory) change(ctx context.Context, id string, edit func(*pb.User)) error {
+	return d.users.Modify(ctx, id, func(item *sharded.Item[pb.User]) error {
+		if item.Value.GetEmail() == "" {
 			return sharded.ErrNotFound
 		}
-		user.Value.Value, user.TTL = name, 0
-		return d.claim(ctx, id, name)
+		edit(item.Value)
+		return d.index(ctx, item)
 	})
 }
 
-// claim takes the claim to a name, unless the previous claimant has that name.
-func (d directory) claim(ctx context.Context, id, name string) error {
-	return d.claims.Modify(ctx, name, func(claim *sharded.Item[Text]) error {
-		previous := claim.Value
-		claim.Value = &Text{Value: id}
-		if previous == nil || previous.Value == id {
-			return nil
+func (d directory) add(ctx context.Context, id string, user *pb.User) error {
+	if _, err := d.users.Create(ctx, id, &pb.User{}, time.Minute); err != nil {
+		return err
+	}
+	return d.users.Modify(ctx, id, func(item *sharded.Item[pb.User]) error {
+		if item.Value.GetEmail() != "" {
+			return hearsay.WithCode(errors.New("the user exists"), http.StatusConflict)
 		}
-		return d.users.Modify(ctx, previous.Value, func(rival *sharded.Item[Text]) error {
-			if rival.Value.GetValue() == name {
-				return errTaken
-			}
-			return nil // the rival's record gets a new version
-		})
+		item.Value, item.TTL = user, 0
+		return d.index(ctx, item)
 	})
 }
 
-// addUser creates a user with a name. After a failure, the empty record expires.
-func (d directory) addUser(ctx context.Context, id, name string) error {
-	if _, err := d.users.Create(ctx, id, &Text{}, time.Minute); err != nil {
-		return err
+// list serves GET /users?team=TEAM&after=ID, as app.JSON(d.list). Both parameters are optional.
+func (d directory) list(_ http.ResponseWriter, r *http.Request, _ *wire.Empty) (*pb.UserPage, error) {
+	keys := sharded.Keys{After: r.FormValue("after"), Limit: 100}
+	items := d.users.Range(r.Context(), keys)
+	if team := r.FormValue("team"); team != "" {
+		items = d.users.RangeBy(r.Context(), d.teams, (*pb.User).GetTeam, team, keys)
 	}
-	return d.setName(ctx, id, name)
-}
-
-// teams has the team of each user, and an index with a key TEAM/ID for each.
-type teams struct{ ofUser, index *sharded.Map[Text] }
-
-func (t teams) join(ctx context.Context, id, team string) error {
-	if err := t.index.Put(ctx, team+"/"+id, &Text{Value: id}, 0); err != nil {
-		return err
-	}
-	return t.ofUser.Put(ctx, id, &Text{Value: team}, 0)
-}
-
-func (t teams) members(ctx context.Context, team string) (ids []string, _ error) {
-	for item, err := range t.index.Range(ctx, sharded.Keys{Prefix: team + "/"}) {
+	page := &pb.UserPage{}
+	for item, err := range items {
 		if err != nil {
 			return nil, err
 		}
-		ids = append(ids, item.Value.Value)
+		page.LastID = item.Key
+		if item.Value.Email != "" {
+			page.Users = append(page.Users, *item.Value)
+		}
 	}
-	records, err := t.ofUser.GetMany(ctx, ids)
-	return slices.DeleteFunc(ids, func(id string) bool { return records[id].GetValue() != team }), err
+	return page, nil
 }
 
-// startPairs starts a cluster with two maps.
-func startPairs(t *testing.T, seed uint64) (*site, map[*sim.Node]directory) {
-	pairs := map[*sim.Node]directory{}
-	c := apptest.Simulate(t, sim.Options{Nodes: 3, Seed: seed}, func(a *app.App) (http.Handler, error) {
-		users, err := app.Map(a, sharded.Declare[Text]("users"))
-		claims, claimsErr := app.Map(a, sharded.Declare[Text]("claims"))
-		pairs[a.AnyNode.(*sim.Node)] = directory{users, claims}
-		return nil, errors.Join(err, claimsErr)
+func (d directory) withEmail(ctx context.Context, email string) (*pb.User, error) {
+	id, err := d.emails.Get(ctx, email)
+	if err != nil {
+		return nil, err
+	}
+	user, err := d.users.Get(ctx, id.Value)
+	if err == nil && user.Email != email {
+		return nil, sharded.ErrNotFound
+	}
+	return user, err
+}
+
+// startDirectories starts a cluster, and returns the directory of each member.
+func startDirectories(t *testing.T) (*site, map[*sim.Node]directory) {
+	directories := map[*sim.Node]directory{}
+	c := apptest.Simulate(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, func(a *app.App) (_ http.Handler, err error) {
+		directories[a.AnyNode.(*sim.Node)], err = openDirectory(a)
+		return nil, err
 	})
-	return &site{Cluster: c.Cluster, t: t}, pairs
+	return &site{Cluster: c.Cluster, t: t}, directories
 }
 
-// Three members race for each of many names, and one crashes in the middle.
-func TestSimulatedNameHasOneUserAndIsNeverStuck(t *testing.T) {
+// Three members race for each of many emails, and one crashes in the middle.
+func TestSimulatedEmailHasOneUserAndIsNeverStuck(t *testing.T) {
 	testenv.Slow(t)
-	const names = 60
-	s, directories := startPairs(t, testenv.Seed(1))
+	const emails = 60
+	s, directories := startDirectories(t)
 	ctx, first := context.Background(), s.Node("n0")
+	user := func(i int) *pb.User { return &pb.User{Email: fmt.Sprint(i), Team: "red"} }
 	for _, n := range s.Nodes() {
-		for i := range names {
+		for i := range emails {
 			n.After(time.Duration(i)*time.Millisecond+time.Duration(n.Rand().Int64N(int64(5*time.Millisecond))), func() {
-				n.Go(func() { _ = directories[n].addUser(ctx, fmt.Sprint(n.ID(), "-", i), fmt.Sprint(i)) })
+				n.Go(func() { _ = directories[n].add(ctx, fmt.Sprint(n.ID(), "-", i), user(i)) })
 			})
 		}
 	}
-	s.At(s.Now()+names*time.Millisecond*2/3, s.Node("n2").Crash)
+	s.At(s.Now()+emails*time.Millisecond*2/3, s.Node("n2").Crash)
 	s.must(s.Run(time.Minute))
-	d, holders := directories[first], map[string]int{}
+	d, holders, listed := directories[first], map[string]int{}, 0
 	s.must(s.on(first, func() (failure error) {
-		for i := range names {
-			if err := d.addUser(ctx, fmt.Sprint("late-", i), fmt.Sprint(i)); !errors.Is(err, errTaken) {
+		for i := range emails {
+			if err := d.add(ctx, fmt.Sprint("late-", i), user(i)); !errors.Is(err, sharded.ErrTaken) {
 				failure = errors.Join(failure, err)
 			}
-		}
-		for user, err := range d.users.All(ctx) {
-			holders[user.Value.GetValue()]++
+			_, err := d.withEmail(ctx, fmt.Sprint(i))
 			failure = errors.Join(failure, err)
 		}
-		return failure
-	}))
-	for i := range names {
-		if holders[fmt.Sprint(i)] != 1 {
-			t.Errorf("the name %d has %d users", i, holders[fmt.Sprint(i)])
+		for item, err := range d.users.All(ctx) {
+			holders[item.Value.GetEmail()]++
+			failure = errors.Join(failure, err)
 		}
+		page, err := d.list(nil, httptest.NewRequest("GET", "/users?team=red", nil), nil)
+		listed = len(page.GetUsers())
+		return errors.Join(failure, err)
+	}))
+	for i := range emails {
+		if holders[fmt.Sprint(i)] != 1 {
+			t.Errorf("the email %d has %d users", i, holders[fmt.Sprint(i)])
+		}
+	}
+	if listed != emails {
+		t.Errorf("the index finds %d users", listed)
 	}
 }
 
-// A user has the claim, and stalls before the last write, until another has taken the name.
-func TestSimulatedLateWriteGetsNoName(t *testing.T) {
+func TestSimulatedDirectoryFollowsChanges(t *testing.T) {
 	testenv.Slow(t)
-	s, directories := startPairs(t, testenv.Seed(1))
+	s, directories := startDirectories(t)
 	ctx, n := context.Background(), s.Node("n0")
 	d := directories[n]
 	s.must(s.on(n, func() error {
-		version, err := d.users.PutIf(ctx, "slow", &Text{}, 0, 0)
-		err = errors.Join(err, d.claim(ctx, "slow", "ada"), d.addUser(ctx, "quick", "ada"))
-		if _, late := d.users.PutIf(ctx, "slow", &Text{Value: "ada"}, 0, version); !errors.Is(late, sharded.ErrConflict) {
-			t.Errorf("the late write gives %v", late)
+		err := errors.Join(
+			d.add(ctx, "1", &pb.User{Email: "ada", Team: "red"}),
+			d.add(ctx, "2", &pb.User{Email: "bob", Team: "red"}),
+			d.change(ctx, "2", func(user *pb.User) { user.Email, user.Team = "rob", "blue" }),
+		)
+		if err := d.add(ctx, "3", &pb.User{Email: "ada", Team: "red"}); !errors.Is(err, sharded.ErrTaken) {
+			t.Errorf("a second user with an email gives %v", err)
 		}
-		return err
+		if err := d.add(ctx, "1", &pb.User{Email: "cy"}); hearsay.CodeOf(err) != http.StatusConflict {
+			t.Errorf("a second user with an ID gives %v", err)
+		}
+		if err := d.change(ctx, "3", func(*pb.User) {}); !errors.Is(err, sharded.ErrNotFound) {
+			t.Errorf("the change of an empty record gives %v", err)
+		}
+		if _, err := d.withEmail(ctx, "bob"); !errors.Is(err, sharded.ErrNotFound) {
+			t.Errorf("a former email gives %v", err)
+		}
+		for query, want := range map[string]string{
+			"team=red": `{"users":[{"email":"ada","team":"red"}],"lastId":"1"}`,
+			"after=1":  `{"users":[{"email":"rob","team":"blue"}],"lastId":"3"}`,
+			"after=3":  `{}`,
+		} {
+			page := httptest.NewRecorder()
+			app.JSON(d.list).ServeHTTP(page, httptest.NewRequest("GET", "/users?"+query, nil))
+			if page.Body.String() != want+"\n" {
+				t.Errorf("%s gives %s", query, page.Body)
+			}
+		}
+		return errors.Join(err, d.add(ctx, "3", &pb.User{Email: "bob"}))
 	}))
 }
 
-func TestSimulatedIndexSkipsStaleKeys(t *testing.T) {
-	testenv.Slow(t)
-	s, pairs := startPairs(t, testenv.Seed(1))
-	ctx, n := context.Background(), s.Node("n0")
-	all := teams{pairs[n].users, pairs[n].claims}
-	s.must(s.on(n, func() error {
-		crashed := all.index.Put(ctx, "red/cy", &Text{Value: "cy"}, 0)
-		joined := errors.Join(all.join(ctx, "ada", "red"), all.join(ctx, "bob", "red"), all.join(ctx, "bob", "blue"))
-		ids, err := all.members(ctx, "red")
-		if !slices.Equal(ids, []string{"ada"}) {
-			t.Errorf("the team has %q", ids)
-		}
-		return errors.Join(crashed, joined, err)
-	}))
-}
+type Text = wire.StringValue
 
 // start serves links. It is for the test in docs/guides/testing.md.
 func start(a *app.App) (http.Handler, error) {

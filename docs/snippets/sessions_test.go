@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
-	"github.com/hearsay-gossip/hearsay/wire/wirejson"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file has the code of docs/guides/sharded-map.md.
@@ -94,16 +94,11 @@ func tokensOf(ctx context.Context, sessions *sharded.Map[Session], tenant, after
 
 func sessionRoutes(node hearsay.AnyNode, sessions *sharded.Map[Session]) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /sessions/{token}", app.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		session, err := sessions.Get(r.Context(), r.PathValue("token"))
-		if err != nil {
-			return err
-		}
-		text, err := wirejson.Marshal(session)
-		if err == nil {
-			_, err = w.Write(text)
-		}
-		return err
+	mux.Handle("GET /sessions/{token}", app.JSON(func(_ http.ResponseWriter, r *http.Request, _ *wire.Empty) (*Session, error) {
+		return sessions.Get(r.Context(), r.PathValue("token"))
+	}))
+	mux.Handle("PUT /sessions/{token}", app.JSON(func(_ http.ResponseWriter, r *http.Request, body *Session) (*wire.Empty, error) {
+		return nil, sessions.Put(r.Context(), r.PathValue("token"), body, time.Hour)
 	}))
 	mux.HandleFunc("GET /logouts/{tenant}", func(w http.ResponseWriter, r *http.Request) {
 		app.ServeEvents(node, w, r, func(ctx context.Context, send func(app.Event) error) error {
@@ -192,7 +187,7 @@ func TestSessionsOfATenant(t *testing.T) {
 		return err
 	}))
 	b.Go(func() { routes.ServeHTTP(session, httptest.NewRequest("GET", "/sessions/acme%2F2", nil)) })
-	if s.must(s.Run(time.Second)); session.Body.String() != `{"value":"ada"}` {
+	if s.must(s.Run(time.Second)); session.Body.String() != `{"value":"ada"}`+"\n" {
 		t.Errorf("the session is %q", session.Body)
 	}
 	s.must(s.on(a, func() error { return logOutEverywhere(ctx, s.maps[a], "ada") }))
