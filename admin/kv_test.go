@@ -432,7 +432,8 @@ func TestKVExportHasOtherTypesAsTheyAre(t *testing.T) {
 			}
 			lines = append(lines, string(line))
 		}
-		if want := []string{`{"key":"v","value":"x"}`, `{"key":"c","counter":1}`, "1", "2", "1", "2"}; !slices.Equal(lines, want) {
+		want := []string{`{"hearsay_export":1}`, `{"key":"v","value":"x"}`, `{"key":"c","counter":1}`, "1", "2", "1", "2", `{"total_entries":6}`}
+		if !slices.Equal(lines, want) {
 			t.Errorf("%q, want %q", lines, want)
 		}
 	})

@@ -147,25 +147,46 @@ var (
 	kvFields = []uint32{1, 2}
 )
 
+// The first and the last line of an export, by which clusterstate.Store.Import notices that lines are missing.
+type (
+	kvExportHeader struct {
+		Version int `json:"hearsay_export"`
+	}
+	kvExportTrailer struct {
+		Entries int `json:"total_entries"`
+	}
+)
+
 // writeExport writes the values, the counters, and then all other entries as they are.
 func (h *handler) writeExport(_ *http.Request, out stream) {
+	if !out.writeLine(kvExportHeader{Version: 1}) {
+		return
+	}
+	entries := 0 // also those that fail, so that the trailer never vouches for a part
 	atOneInstant(h.kv, func(kv *kvv1.KVState) {
 		for key, value := range kv.Values.All() {
+			entries++
 			if !out.writeLine(valueEntry(key, value)) {
 				return
 			}
 		}
 		for key, sum := range kv.Counters.All() {
+			entries++
 			if !out.writeLine(counterEntry(key, sum)) {
 				return
 			}
 		}
 	})
 	for e := range h.ClusterState.Export() {
-		if isKV := e.Type == kvType && slices.Contains(kvFields, e.Field); !isKV && !out.writeLine(e) {
+		if e.Type == kvType && slices.Contains(kvFields, e.Field) {
+			continue
+		}
+		entries++
+		if !out.writeLine(e) {
 			return
 		}
 	}
+	out.writeLine(kvExportTrailer{Entries: entries})
 }
 
 // GetKV returns the value or counter of a key. If there is none, the error has CodeUnknownKey.
@@ -186,8 +207,8 @@ func (c *Client) ListKV(ctx context.Context, prefix string) ([]KVEntry, error) {
 }
 
 // ExportKV returns an iterator over all cluster state, as JSON objects. The values come first and then the counters, each as
-// a KVEntry. The entries of all other types follow, each as a clusterstate.RawEntry. An error ends the loop, and means that
-// the export is incomplete.
+// a KVEntry. The entries of all other types follow, each as a clusterstate.RawEntry. A header precedes them, and a last object
+// has their number. An error ends the loop, and means that the export is incomplete.
 func (c *Client) ExportKV(ctx context.Context) iter.Seq2[json.RawMessage, error] {
 	return readLines[json.RawMessage](ctx, c, "/v1/kv/export", nil)
 }

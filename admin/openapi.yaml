@@ -673,17 +673,22 @@ paths:
       x-errors: [no_kv, not_loaded, ended, stopping, refused, busy]
       responses:
         "200":
-          description: A finite stream. The schema describes one line. Values and counters come first.
+          description: A finite stream. The schema describes one line. The version comes first, then values and counters, and the total last.
           content:
             application/x-ndjson:
-              schema: {oneOf: [{$ref: "#/components/schemas/Entry"}, {$ref: "#/components/schemas/RawEntry"}]}
+              schema:
+                oneOf:
+                  - {type: object, required: [hearsay_export], properties: {hearsay_export: {type: integer}}}
+                  - $ref: "#/components/schemas/Entry"
+                  - $ref: "#/components/schemas/RawEntry"
+                  - {type: object, required: [total_entries], properties: {total_entries: {type: integer}}}
               example: {type: 3128405961, field: 1, key_base64: Y2hlY2tvdXQ=, base64: AQ==, writer: "6129484611666145821", written_ms: 1798279984221}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/kv/backup:
     get:
       operationId: backUpState
-      summary: Export the cluster state in a form whose completeness an import can check
+      summary: Export the stored entries of the cluster state at one instant
       x-read-only: true
       x-errors: [no_kv, not_loaded, ended, stopping, refused, busy]
       responses:

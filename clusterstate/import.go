@@ -37,7 +37,7 @@ type ImportOptions struct {
 	OnProgress func(ImportResult)
 	// Key, unless empty, is like Prefix, but selects no longer keys. It cannot be combined with Prefix.
 	Key string
-	// Whole says that the input is complete. Replace needs it unless the input shows that, as a backup and an export of Consul do.
+	// Whole says that the input is complete. Replace needs it unless the input shows that, as backups and exports do.
 	Whole bool
 }
 

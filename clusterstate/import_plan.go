@@ -123,7 +123,8 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 		return err
 	}
 	p.format = reader.Format
-	mayBeEmpty := p.format == backup.Backup && !p.Partial // only a complete backup proves that the state was empty
+	isOwnFormat := p.format == backup.Backup || p.format == backup.Export
+	mayBeEmpty := isOwnFormat && reader.ShowsEnd && !p.Partial // only its trailer proves that the state was empty
 	switch {
 	case entries == 0 && p.Key != "":
 		return fmt.Errorf("the input has no key %.200q: check the key and the type, or use another backup", p.Key)
@@ -133,7 +134,7 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 		return errors.New("the input has no entries: check the command that has written it")
 	case p.Replace && !reader.ShowsEnd && !p.Whole && p.Key == "":
 		return errors.New("the input does not mark its end, so a replacement could remove keys that are cut off: " +
-			"use an export with -backup, or add -whole (ImportOptions.Whole) if nothing is missing")
+			"use a new export, or add -whole (ImportOptions.Whole) if nothing is missing")
 	}
 	if reader.Flagged > 0 {
 		p.warn("hearsay has no counterpart of Consul's flags, and drops those of %d keys", reader.Flagged)
@@ -218,9 +219,6 @@ func (p *importPlan) compare(snapshot *ledger.Snapshot, now *lazyClock) {
 	r.Changed = counts[ImportChanges]
 	r.Unchanged = counts[importKeeps]
 	r.Removed = counts[ImportRemoves]
-	if p.Replace && r.Removed > 0 && p.format == backup.Export {
-		p.warn("an export without -backup does not show whether lines are missing, and the keys of such lines are removed")
-	}
 }
 
 const importRoomRemedy = "import fewer keys, remove others, or raise the limit on all members"

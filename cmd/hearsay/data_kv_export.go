@@ -20,9 +20,10 @@ func kvExportCommand(h host) *cobra.Command {
 		Short: "Export all cluster state as JSON, including custom types",
 		Long: `Prints one JSON object per line: first the values and counters, in the format of "list -json",
 then the entries of all other types, with type and field as numbers, and key and value in base64.
+A first and a last line let "hearsay kv import" notice if any are missing. Delete these two lines
+if you add or remove entries.
 
-With -backup, all entries have the second form and are from one instant, and a first and a last
-line let "hearsay kv import" notice if any are missing. It can import both forms.
+With -backup, all entries have the second form and are from one instant.
 
 If the command fails, the output is incomplete.`,
 		Example: "  hearsay kv export > state.ndjson\n  hearsay kv export -backup > backup.ndjson",
@@ -33,7 +34,7 @@ If the command fails, the output is incomplete.`,
 		}
 		return kvError(printExport(stdout, lines(ctx)))
 	})
-	c.Flags().BoolVar(&isBackup, "backup", false, "print every stored entry, in a form whose completeness an import can check")
+	c.Flags().BoolVar(&isBackup, "backup", false, "print every entry as it is stored, from one instant")
 	return c
 }
 

@@ -62,7 +62,7 @@ Exit codes:
 	flags.StringVar(&i.options.Key, "key", "", "import only this `key`")
 	flags.StringVar(&i.options.Type, "type", "", "import and replace only the message with this full `name`, such as "+kvMessage)
 	flags.BoolVar(&i.options.Replace, "replace", false, "also remove the keys that FILE does not have")
-	flags.BoolVar(&i.options.Whole, "whole", false, "let -replace trust a FILE whose end is not marked, as that of a backup is")
+	flags.BoolVar(&i.options.Whole, "whole", false, "let -replace trust a FILE whose end is not marked, such as a kv.db")
 	flags.BoolVar(&i.options.DryRun, "dry-run", false, "check FILE and list the changes, but write nothing")
 	flags.BoolVar(&i.options.Partial, "partial", false, "import what is intact of a truncated or damaged FILE")
 	flags.BoolVar(&i.asJSON, "json", false, "print only the totals, as a JSON object")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"regexp"
@@ -16,6 +17,11 @@ func saveInput(t *testing.T, name, content string) {
 	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// exportOf returns the export that has some lines as its entries.
+func exportOf(lines string) string {
+	return fmt.Sprintf(`{"hearsay_export":1}`+"\n%s"+`{"total_entries":%d}`+"\n", lines, strings.Count(lines, "\n"))
 }
 
 // Each command of the page runs on the same spoilt state.
@@ -66,7 +72,7 @@ func TestRecipesForBackups(t *testing.T) {
 			if requireAll(t, output, wants[i].output); isRedirected {
 				saveInput(t, strings.TrimSpace(target), output)
 			}
-			if got := h.kv(t, b, "export"); got != wants[i].state {
+			if got := h.kv(t, b, "export"); got != exportOf(wants[i].state) {
 				t.Errorf("after %s:\n%swant\n%s", recipe[0], got, wants[i].state)
 			}
 			setState(a, spoilt)
@@ -86,6 +92,30 @@ func TestKVImportRestoresAnExportExactly(t *testing.T) {
 			h.stdin = strings.NewReader(export)
 			if requireAll(t, h.kv(t, agent, "import", "-"), want); h.kv(t, agent, "export") != export {
 				t.Errorf("the export differs after %s", want)
+			}
+		}
+	})
+}
+
+func TestKVImportReplacesOnlyByAWholeExport(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		a := h.startKV(t, "a")
+		empty := h.kv(t, a, "export")
+		h.kv(t, a, "set", "k", "v")
+		h.kv(t, a, "add", "n", "1")
+		export := h.kv(t, a, "export")
+		h.kv(t, a, "set", "later", "v")
+		for line := range strings.Lines(export) {
+			for _, flag := range []string{"-replace", "-replace=false"} {
+				h.stdin = strings.NewReader(strings.Replace(export, line, "", 1))
+				h.requireFailure(t, exitFailure, "incomplete", "kv", "import", "-", flag, "-admin", a.address)
+			}
+		}
+		for _, whole := range []string{export, empty} {
+			h.stdin = strings.NewReader(whole)
+			h.kv(t, a, "import", "-", "-replace")
+			if got := h.kv(t, a, "export"); got != whole {
+				t.Errorf("the state is\n%swant\n%s", got, whole)
 			}
 		}
 	})
@@ -111,7 +141,7 @@ func TestKVImportExitCodesSayWhetherKeysWereWritten(t *testing.T) {
 		} {
 			h.stdin = strings.NewReader(c.input)
 			h.requireFailure(t, c.code, c.want, "kv", "import", "-", c.flag, "-admin", a.address)
-			if state := h.kv(t, a, "export"); (state != "") != (c.code == exitNotConverged) {
+			if state := h.kv(t, a, "export"); (state != exportOf("")) != (c.code == exitNotConverged) {
 				t.Errorf("after %q, the state is %q", c.want, state)
 			}
 		}

@@ -139,7 +139,7 @@ func TestKVTextsOfOthersStayText(t *testing.T) {
 				t.Errorf("%s prints %q", name, text)
 			}
 		}
-		for name, lines := range map[string]int{"list": 4, "export": 3, "watch": 3, "watch -json": 4, "terminal 2": 2, "error": 1} {
+		for name, lines := range map[string]int{"list": 4, "export": 5, "watch": 3, "watch -json": 4, "terminal 2": 2, "error": 1} {
 			if strings.Count(outputs[name], "\n") != lines {
 				t.Errorf("%s prints %q, want %d lines", name, outputs[name], lines)
 			}

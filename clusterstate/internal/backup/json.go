@@ -18,6 +18,8 @@ const (
 
 	headerField  = "hearsay_backup"
 	trailerField = "total_entries"
+	// exportField takes the place of headerField in an Export.
+	exportField = "hearsay_export"
 )
 
 // maxObjectBytes is enough for the largest entry with an escape for each byte.
@@ -25,8 +27,8 @@ const maxObjectBytes = 8 * ledger.MaxEntryBytes
 
 var errCutShort = fmt.Errorf("%w: it ends too early", ErrIncomplete)
 
-// textReader reads the JSON formats for Reader.Read. It tells the format from the first object, and checks that a Backup
-// has its header, its trailer and all entries in between. json_entry.go converts each entry.
+// textReader reads the JSON formats for Reader.Read. It tells the format from the first object, and checks that a header
+// has its trailer, and all entries in between. json_entry.go converts each entry.
 type textReader struct {
 	// Reader receives the entries and the format.
 	*Reader
@@ -35,6 +37,8 @@ type textReader struct {
 	entries int64
 	// total is the number of entries that the trailer states.
 	total int64
+	// hasHeader is true if the first object was a header.
+	hasHeader bool
 	// hasTrailer is true once the trailer has been read. Nothing may follow it.
 	hasTrailer bool
 }
@@ -81,11 +85,14 @@ func withSyntaxRemedy(err error) error {
 
 // use processes the next object: a header, a trailer or an entry.
 func (t *textReader) use(f *fields) error {
+	isHeader := f.has(headerField) || f.has(exportField)
 	switch {
-	case t.hasTrailer, f.has(headerField) && t.Format != "":
-		return errors.New("a backup is combined with other entries: import one file at a time")
+	case t.hasTrailer, isHeader && t.Format != "":
+		return errors.New("a backup or an export is combined with other entries: import one file at a time")
 	case f.has(headerField):
-		return t.useHeader(f)
+		return t.useHeader(f, headerField, Backup)
+	case f.has(exportField):
+		return t.useHeader(f, exportField, Export)
 	case f.has(trailerField):
 		t.hasTrailer = true
 		f.required(trailerField, &t.total)
@@ -111,13 +118,13 @@ func (t *textReader) use(f *fields) error {
 	return t.Add(e)
 }
 
-func (t *textReader) useHeader(f *fields) error {
+func (t *textReader) useHeader(f *fields, name string, format Format) error {
 	var version int64
-	f.required(headerField, &version)
+	f.required(name, &version)
 	if version != Version {
-		f.fail("the backup has format %d, and this version of hearsay reads format %d: import it on a newer member", version, Version)
+		f.fail("the %s has format %d, and this version of hearsay reads format %d: import it on a newer member", format, version, Version)
 	}
-	t.Format = Backup
+	t.Format, t.hasHeader = format, true
 	return f.end()
 }
 
@@ -140,15 +147,15 @@ func (t *textReader) entryOf(f *fields) Entry {
 	return kvEntry(f)
 }
 
-// checkEnd returns ErrIncomplete if the input is a Backup that has lost lines.
+// checkEnd returns ErrIncomplete if the input has a header or a trailer, and has lost lines.
 func (t *textReader) checkEnd() error {
 	switch {
-	case t.Format == Backup && !t.hasTrailer:
+	case t.hasHeader && !t.hasTrailer:
 		return errCutShort
-	case t.Format != Backup && t.hasTrailer:
-		return fmt.Errorf("%w: the backup lacks its first line", ErrIncomplete)
+	case !t.hasHeader && t.hasTrailer:
+		return fmt.Errorf("%w: it lacks its first line", ErrIncomplete)
 	case t.hasTrailer && t.total != t.entries:
-		return fmt.Errorf("%w: the backup had %d entries, but now has %d", ErrIncomplete, t.total, t.entries)
+		return fmt.Errorf("%w: the %s had %d entries, but now has %d", ErrIncomplete, t.Format, t.total, t.entries)
 	}
 	t.ShowsEnd = t.hasTrailer || t.objects.IsArray()
 	return nil

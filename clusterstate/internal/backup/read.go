@@ -23,7 +23,8 @@ type Format string
 const (
 	// Backup is the output of Store.WriteBackup: a JSON line for each stored entry, between a Header and a Trailer.
 	Backup Format = "backup"
-	// Export is the output of "hearsay kv export" without -backup: JSON lines, with nothing that marks their end.
+	// Export is the output of "hearsay kv export" without -backup: JSON lines. They have a header and a trailer, unless
+	// a release before 0.7 or a person has written them.
 	Export Format = "export"
 	// File is a copy of a store's file.
 	File Format = "kv.db"

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -66,7 +67,7 @@ func testAgentFiles(r release) clusterTest {
 		var recorded map[string]string
 		readJSON(c.t, r.path(agentFolder, outputsFile), &recorded)
 		for command, want := range recorded {
-			if got := string(a.operate(strings.Fields(command)...)); got != want {
+			if got := string(a.operate(strings.Fields(command)...)); entriesOf(got) != entriesOf(want) {
 				c.t.Errorf("hearsay %s prints\n%s\nand printed\n%s", command, got, want)
 			}
 		}
@@ -103,6 +104,11 @@ func (c *cluster) startWithFiles(v version) *agent {
 	})
 	return a
 }
+
+// exportMarks matches the first and the last line of "hearsay kv export", which releases before 0.7 did not print.
+var exportMarks = regexp.MustCompile(`(?m)^\{"(hearsay_export|total_entries)":\d+\}\n`)
+
+func entriesOf(output string) string { return exportMarks.ReplaceAllString(output, "") }
 
 // outputs returns what the commands print that show the content of the files.
 func (a *agent) outputs() map[string]string {
