@@ -42,6 +42,9 @@ type exchange struct {
 	opensDatagram bool
 	// credit is the number of response fragments, after the first, that the transmission lets the receiver send unasked.
 	credit uint32
+	// isResponseOverdue is set if the transmission with overdueSerial has timed out while a large response was expected.
+	isResponseOverdue bool
+	overdueSerial     uint32
 	// charge is what the exchange takes of the congestion windows. It is zero unless state is inFlight.
 	charge charge
 	// flightSize is the number of bytes that were in flight for the member directly after the transmission.

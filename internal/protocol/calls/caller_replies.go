@@ -140,6 +140,7 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	completesExchange := m.Outcome != hearsayv1.CallOutcomeReceived && d.phase != fetchingRest
 	if completesExchange {
 		p.path.undoSpuriousLoss(x, m.Serial)
+		c.pauseCreditIfLost(now, x, m.Serial)
 	}
 	c.progress.at = now
 	if x.isSampled {
@@ -237,6 +238,7 @@ func (c *Caller) fragmentsArrived(now Instant, d *delivery, fragments run, seria
 		x.fragments.bits &^= fragments.bits
 		if x.fragments.bits == 0 {
 			d.peer.path.undoSpuriousLoss(x, serial)
+			c.pauseCreditIfLost(now, x, serial)
 			c.close(x)
 		}
 	}

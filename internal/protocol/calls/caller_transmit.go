@@ -218,7 +218,7 @@ func (c *Caller) noteLoss(now Instant, x *exchange) {
 	if x.usesSharedWindow {
 		c.noteSharedLoss(now, x)
 	}
-	c.pauseCredit(now, x)
+	x.noteOverdueResponse()
 	hasReplied := p.progress.at > x.last.at
 	isCounted := x.sendOrder <= p.timeoutOrder // exchanges that were in flight together count as one timeout
 	if hasReplied || isCounted {

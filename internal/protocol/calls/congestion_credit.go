@@ -48,13 +48,22 @@ func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 	return min(l.wantedCredit, uint32(max(fragments-1, 0))) // the first fragment needs no credit
 }
 
-// pauseCredit is called for each lost exchange. It stops all credit for a while if a large response may have been the cause.
-func (c *Caller) pauseCredit(now Instant, x *exchange) {
+// noteOverdueResponse is called for each exchange that has timed out. It notes if a large response may have been the cause.
+func (x *exchange) noteOverdueResponse() {
 	expectedLargeResponse := x.credit > 0 || x.delivery.phase == fetchingRest
 	// A loss at a member that was already unresponsive says nothing about bursts.
-	if x.usesSharedWindow && expectedLargeResponse {
+	if x.usesSharedWindow && expectedLargeResponse && !x.isResponseOverdue {
+		x.isResponseOverdue, x.overdueSerial = true, x.last.serial
+	}
+}
+
+// pauseCreditIfLost is called when the transmission with a serial has completed an exchange. It stops all credit for a while if an
+// overdue response has come only after a retransmission. One that was merely late, as on a busy host, says nothing about the link.
+func (c *Caller) pauseCreditIfLost(now Instant, x *exchange, serial uint32) {
+	if x.isResponseOverdue && serial > x.overdueSerial {
 		x.delivery.peer.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.ProbeInterval)
 	}
+	x.isResponseOverdue = false
 }
 
 // burst returns how many bytes pacing (path.pace) lets pass at once. It limits credit, because a receiver does not pace. shared

@@ -176,6 +176,16 @@ func TestNextCallReleasesAResponse(t *testing.T) {
 	}
 }
 
+// timeUntilCredit fetches responses until one comes on credit, for up to a minute.
+func (w *world) timeUntilCredit(t *testing.T, responseBytes int) time.Duration {
+	t.Helper()
+	began := w.now
+	for w.sent = nil; !slices.ContainsFunc(w.sent, isUnasked) && w.now.Sub(began) < time.Minute; {
+		w.fetch(t, responseBytes)
+	}
+	return w.now.Sub(began)
+}
+
 func TestCreditPausesAfterALoss(t *testing.T) {
 	w := newFarWorld(2, 3000)
 	w.fetch(t, 3000)
@@ -183,12 +193,34 @@ func TestCreditPausesAfterALoss(t *testing.T) {
 	w.travel = func(m *message) (time.Duration, bool) { return farTrip / 2, m.key == 0 || !isUnasked(*m) }
 	w.fetch(t, 3000)
 	w.travel = lossless
-	lostAt := w.now
-	for w.sent = nil; !slices.ContainsFunc(w.sent, isUnasked) && w.now.Sub(lostAt) < time.Minute; {
-		w.fetch(t, 3000)
-	}
-	if pause := w.now.Sub(lostAt).Round(period); pause != creditPauseIntervals*period {
+	if pause := w.timeUntilCredit(t, 3000).Round(period); pause != creditPauseIntervals*period {
 		t.Errorf("credit has paused for %v", pause)
+	}
+}
+
+// A busy host is late now and then. That must not cost each response of the next half minute a second round trip.
+func TestCreditGoesOnAfterALateResponse(t *testing.T) {
+	for name, isLate := range map[string]func(message) bool{
+		"the request":     func(m message) bool { return !m.isAnswer },
+		"the response":    func(m message) bool { return m.isAnswer },
+		"its second half": isUnasked,
+	} {
+		w := newFarWorld(1, 3000)
+		w.fetch(t, 3000)
+		timely, resumesAt := w.travel, w.now.Add(6*farTrip)
+		w.travel = func(m *message) (time.Duration, bool) {
+			if isLate(*m) || w.caller.Stats.Repeated > 0 && w.now < resumesAt { // no retransmission overtakes it
+				return max(resumesAt.Sub(w.now), farTrip/2), true
+			}
+			return timely(m)
+		}
+		if w.fetch(t, 3000); w.caller.Stats.Repeated == 0 {
+			t.Fatalf("nothing has timed out, although %s is late", name)
+		}
+		w.travel = timely
+		if pause := w.timeUntilCredit(t, 3000); pause > period { // timeouts also shrink the window, which soon grows again
+			t.Errorf("after %s was late, credit has paused for %v", name, pause)
+		}
 	}
 }
 
