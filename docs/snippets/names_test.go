@@ -55,9 +55,6 @@ func (d directory) change(ctx context.Context, id string, edit func(*pb.User)) e
 }
 
 func (d directory) add(ctx context.Context, id string, user *pb.User) error {
-	if _, err := d.users.Create(ctx, id, &pb.User{}, time.Minute); err != nil {
-		return err
-	}
 	return d.users.Modify(ctx, id, func(item *sharded.Item[pb.User]) error {
 		if item.Value.GetEmail() != "" {
 			return hearsay.WithCode(errors.New("the user exists"), http.StatusConflict)
@@ -169,6 +166,7 @@ func TestSimulatedDirectoryFollowsChanges(t *testing.T) {
 		if err := d.add(ctx, "1", &pb.User{Email: "cy"}); hearsay.CodeOf(err) != http.StatusConflict {
 			t.Errorf("a second user with an ID gives %v", err)
 		}
+		_, createErr := d.users.Create(ctx, "3", &pb.User{}, time.Minute) // as after a crash in add
 		if err := d.change(ctx, "3", func(*pb.User) {}); !errors.Is(err, sharded.ErrNotFound) {
 			t.Errorf("the change of an empty record gives %v", err)
 		}
@@ -186,7 +184,7 @@ func TestSimulatedDirectoryFollowsChanges(t *testing.T) {
 				t.Errorf("%s gives %s", query, page.Body)
 			}
 		}
-		return errors.Join(err, d.add(ctx, "3", &pb.User{Email: "bob"}))
+		return errors.Join(err, createErr, d.add(ctx, "3", &pb.User{Email: "bob"}))
 	}))
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -82,13 +83,15 @@ func (m *Map[T]) indexedItems(ctx context.Context, index *Map[wire.Empty], prefi
 // ErrTaken is the error of [Map.Claim] if another key has the text.
 var ErrTaken = errors.New("sharded: the value is taken")
 
-var errClaimWithoutKey = errors.New("sharded: Claim needs a key that exists: first Create it with an empty value")
+// placeholderTTL is how long the empty value of a new key stays if its Modify does not finish.
+const placeholderTTL = time.Minute
 
 // Claim keeps a field unique among the values of m. Call it in the function of [Map.Modify], with its item, once that has the new value.
 // field returns the field, as a generated getter such as (*pb.User).GetEmail does. The error is ErrTaken if another key has the same
 // text there. An empty text needs no claim. Every write that sets the field must call Claim.
 //
-// The key must exist before that Modify, so begin a new one with [Map.Create], an empty value and a TTL.
+// Return the error of Claim from that function. A new key first gets an empty value for a minute, and the function then runs again. So
+// it must set item.TTL, and readers must take an empty value for a missing key.
 //
 // claims is another map, which has for each text the key that has last asked for it. A claim counts only while that key has the text.
 // So a crash blocks nobody, and changing or deleting the value frees the text. Never delete or write a claim yourself.
@@ -96,10 +99,10 @@ func (m *Map[T]) Claim(ctx context.Context, claims *Map[wire.StringValue], field
 	if item.Value == nil || field(item.Value) == "" {
 		return nil
 	}
-	if item.Version == 0 {
-		return errClaimWithoutKey // a missing key has no version that overrule could change
-	}
 	text := field(item.Value)
+	if item.Version == 0 {
+		return m.reserve(ctx, claims, field, text, item.Key)
+	}
 	// The claim is written even if it stays the same, so that a rival fails who has overruled an earlier attempt of this key.
 	return claims.Modify(ctx, text, func(claim *Item[wire.StringValue]) error {
 		previous := claim.Value
@@ -111,12 +114,34 @@ func (m *Map[T]) Claim(ctx context.Context, claims *Map[wire.StringValue], field
 	})
 }
 
+// reserve gives a missing key an empty value, and so a version that overrule can change. It first looks whether the text is taken, so that
+// a refusal seldom leaves such a value behind.
+func (m *Map[T]) reserve(ctx context.Context, claims *Map[wire.StringValue], field func(*T) string, text, key string) error {
+	var rival *T
+	claim, err := claims.Get(ctx, text)
+	if err == nil && claim.Value != key {
+		rival, err = m.Get(ctx, claim.Value)
+	}
+	if err != nil && err != ErrNotFound {
+		return err
+	}
+	if rival != nil && field(rival) == text {
+		return takenError(text)
+	}
+	if _, err := m.Create(ctx, key, new(T), placeholderTTL); err != nil {
+		return err
+	}
+	return errReadAgain
+}
+
+func takenError(text string) error { return fmt.Errorf("%w: %.200q", ErrTaken, text) }
+
 // overrule gives a key a new version, unless it has a text. If its Modify is about to write the text, that write then conflicts, however
 // late it arrives.
 func (m *Map[T]) overrule(ctx context.Context, key string, field func(*T) string, text string) error {
 	return m.Modify(ctx, key, func(rival *Item[T]) error {
 		if rival.Value != nil && field(rival.Value) == text {
-			return fmt.Errorf("%w: %.200q", ErrTaken, text)
+			return takenError(text)
 		}
 		return nil
 	})

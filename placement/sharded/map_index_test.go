@@ -81,9 +81,12 @@ func TestRangeByTakesNoFailedReadForAStaleEntry(t *testing.T) {
 // setUnique gives a key a text that no other has. It calls afterClaim before each attempt to write the key.
 func (c *mapCluster) setUnique(claims *wordMap, key, text string, afterClaim func()) error {
 	return c.words.Modify(c.ctx, key, func(item *Item[word]) error {
-		item.Value = &word{Value: text}
-		defer afterClaim()
-		return c.words.Claim(c.ctx, claims, (*word).GetValue, item)
+		item.Value, item.TTL = &word{Value: text}, 0
+		err := c.words.Claim(c.ctx, claims, (*word).GetValue, item)
+		if err == nil {
+			afterClaim()
+		}
+		return err
 	})
 }
 
@@ -93,21 +96,22 @@ func TestClaimCountsWhileItsKeyHasTheText(t *testing.T) {
 	set := func(key, text string) error {
 		return c.try(func() error { return c.setUnique(claims, key, text, func() {}) })
 	}
-	if err := set("a", "ada"); !errors.Is(err, errClaimWithoutKey) {
-		t.Errorf("the claim of a missing key gives %v", err)
+	c.check(errors.Join(set("b", ""), set("a", "ada"), set("a", "ada")))
+	for _, key := range []string{"b", "new"} {
+		if err := set(key, "ada"); !errors.Is(err, ErrTaken) {
+			t.Errorf("a second claim, by %s, gives %v", key, err)
+		}
 	}
-	c.check(errors.Join(set("a", ""), set("b", ""), set("a", "ada"), set("a", "ada")))
-	if err := set("b", "ada"); !errors.Is(err, ErrTaken) {
-		t.Errorf("a second claim gives %v", err)
+	if err := c.try(func() error { _, err := c.words.Get(c.ctx, "new"); return err }); err != ErrNotFound {
+		t.Errorf("a get of the key that was refused gives %v", err)
 	}
 	c.check(errors.Join(set("a", "eve"), set("b", "ada"), c.remove("a"), set("b", "eve")))
 }
 
-// A key has the claim, and stalls before its write, until another has taken the text.
+// A new key has the claim, and stalls before its write, until another has taken the text.
 func TestClaimStopsALateWrite(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	claims := c.addMap("claims", 2)
-	c.check(errors.Join(c.put("slow", "", 0), c.put("quick", "", 0)))
 	overtake := func() {
 		if err := c.setUnique(claims, "quick", "ada", func() {}); err != nil {
 			t.Error(err)

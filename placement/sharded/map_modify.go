@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
@@ -13,6 +14,9 @@ import (
 
 // firstConflictPause limits the random pause after the first conflict. The limit doubles with each further one.
 const firstConflictPause = 2 * time.Millisecond
+
+// errReadAgain is the error of a Claim that has written its key. Modify then begins again.
+var errReadAgain = errors.New("sharded: Claim belongs in the function of Modify, which must return its error")
 
 // Modify reads a key, lets a function change the item, and writes the result unless the key has been written meanwhile. In that
 // case it begins again after a random pause, so change can run several times. If conflicts last for Config.Timeout, the error is
@@ -33,10 +37,16 @@ func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[
 			return err
 		}
 		before := item
-		if err := change(&item); err != nil {
+		switch err = change(&item); {
+		case err == nil:
+			err = m.writeBack(ctx, before, item, expires)
+		case !errors.Is(err, errReadAgain):
 			return err // even ErrConflict, which is then about another key
+		case limit == firstConflictPause:
+			continue // nobody is in the way
+		default:
+			err = ErrConflict
 		}
-		err = m.writeBack(ctx, before, item, expires)
 		if err != ErrConflict || s.node.Now().Sub(began) >= s.config.Timeout {
 			return err
 		}
