@@ -6,7 +6,7 @@ import "time"
 //
 // The loop sets a timeout for each probe and each call, and postpones it when the answer arrives. Go leaves a timer that is reset at
 // its old place in the heap, and wakes the process at the old time only to move it. But it drops a stopped timer when it adds
-// another. With a single time.Ticker, an idle agent with a quorum wakes about 25% more often ("make measure NAME=idle").
+// another. With a single time.Ticker, an idle agent with a quorum wakes about 25% more often.
 type systemTicker struct {
 	// tickers has so many that each has usually left the heap before its next turn. A new one for each Reset would allocate.
 	tickers [8]*time.Ticker

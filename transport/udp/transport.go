@@ -45,7 +45,7 @@ type Transport struct {
 	selector sourceSelector
 
 	// canWriteDirectly reports whether the next Send may write its datagram itself. Otherwise an idle agent would wake about
-	// 14% more often ("make measure NAME=idle").
+	// 14% more often.
 	canWriteDirectly atomic.Bool
 	// receivedPlaintext is Stats.ReceivedPlaintext.
 	receivedPlaintext atomic.Uint64
