@@ -79,13 +79,13 @@ func (d *driver) StartHandler(job *methods.Job) {
 			defer limited.Cancel()
 			ctx = limited
 		}
-		job.Run(ctx, func(problem error) {
+		problem := job.Run(ctx, func() {
 			// Post fails if the node has ended. The caller learns that from the cluster.
 			_ = n.gossiper.Post(context.Background(), func(now membership.Instant) { n.core.Methods.Answer(now, job) })
-			if problem != nil {
-				n.Logger().Error("handler panicked", "error", problem)
-			}
 		})
+		if problem != nil {
+			n.Logger().Error("handler panicked", "error", problem)
+		}
 	}()
 }
 

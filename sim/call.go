@@ -29,12 +29,9 @@ func (p *process) Called(job *methods.Job, now membership.Instant, answer func()
 		ctx, _ = p.node.WithTimeout(ctx, timeout)
 	}
 	p.start(func() {
-		job.Run(ctx, func(problem error) {
-			if c := p.node.cluster; problem != nil && !p.hasCrashed {
-				c.end(c.ruleFailure("panic", problem))
-			}
-			answer()
-		})
+		if problem, c := job.Run(ctx, answer), p.node.cluster; problem != nil && !p.hasCrashed {
+			c.end(c.ruleFailure("panic", problem))
+		}
 	})
 }
 

@@ -88,10 +88,10 @@ func (p *process) StartHandler(job *methods.Job) {
 		p.service.Called(job, n.local(), answer)
 		return
 	}
-	job.Run(job.Context(context.Background()), func(problem error) {
-		c.Fail("handler", n, problem)
+	problem := job.Run(job.Context(context.Background()), func() {
 		c.AfterFunc(n.HandlerTime, func() error { answer(); return nil })
 	})
+	c.Fail("handler", n, problem)
 }
 
 // CallResults sums up calls that are over.

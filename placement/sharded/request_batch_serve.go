@@ -5,30 +5,29 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/lane"
 )
 
-// This file runs a request batch (request_batch.go) on the leaseholder. One goroutine begins all its requests, and then finishes
-// them, so they share a commit and a bundle. But any request may wait: for its shard, an interceptor, the Store or a replica. So
-// after a short time each request that is left gets a goroutine of its own, and the handler responds with the answers that it has.
-// The member then keeps the batch until its caller asks for the rest.
+// This file runs a request batch (request_batch.go) on the leaseholder. The goroutine of its call begins all its requests, and then
+// finishes them, so they share a commit and a bundle. But any request may wait: for its shard, an interceptor, the Store or a replica.
+// So after lane.Patience each request that is left gets a goroutine of its own, and another one responds with the answers that there
+// are. The member then keeps the batch until its caller asks for the rest.
 
-// batchPatience is how long an answer waits for the others of its batch, and how long reads share one goroutine. Writes take longer
-// under load, and share it for lane.Patience.
-const batchPatience = 2 * time.Millisecond
+// answerPatience is how long an answer then waits for the others of its batch.
+const answerPatience = 2 * time.Millisecond
 
 // servedBatch is a batch on the leaseholder.
 type servedBatch struct {
 	s *Service
 	// cancel ends the requests.
 	cancel context.CancelFunc
-	// hasAnswer is closed while answers is not empty. Only the handler replaces it.
+	// hasAnswer is closed while answers is not empty. Only nextAnswers replaces it.
 	hasAnswer chan struct{}
 	// isOver is closed when all requests have finished.
 	isOver chan struct{}
@@ -73,26 +72,44 @@ func (c *calls) handleBatch(ctx context.Context, encoded []byte) ([]byte, error)
 	if err := request.UnmarshalLimits(encoded, messageLimits); err != nil {
 		return nil, err
 	}
-	answers, err := c.answerBatch(ctx, &request)
-	response := shardedv1.KeyAnswers{Answers: answers, Outcome: outcomeOf(err)}
-	return response.AppendTo(make([]byte, 0, response.Size())), nil
-}
-
-func (c *calls) answerBatch(ctx context.Context, request *shardedv1.KeyBatch) ([]shardedv1.KeyAnswer, error) {
 	if err := c.checkForwarder(ctx, request.Token, request.Lineage); err != nil {
-		return nil, err
+		return encodeAnswers(nil, err), nil
 	}
 	id := batchID{hearsay.CallerID(ctx), request.Number}
-	var b *servedBatch
-	var err error
 	if len(request.Calls) == 0 {
-		b, err = c.batches.take(id)
-	} else {
-		b, err = c.s.startBatch(ctx, request.Calls)
+		b, err := c.batches.take(id)
+		if err != nil {
+			return encodeAnswers(nil, err), nil
+		}
+		return c.nextResponse(ctx, id, b), nil
 	}
+	b, err := c.s.newBatch(ctx, request.Calls)
 	if err != nil {
-		return nil, err
+		return encodeAnswers(nil, err), nil
 	}
+	return c.runBatch(ctx, id, b)
+}
+
+// runBatch runs the requests of a new batch in the goroutine of its call. With another one, gets take about 7% more CPU time.
+func (c *calls) runBatch(ctx context.Context, id batchID, b *servedBatch) ([]byte, error) {
+	node := c.s.node
+	var hasResponder atomic.Bool
+	stop := node.After(lane.Patience(len(b.queue)), func() {
+		if !hasResponder.Swap(true) {
+			b.spread()
+			node.Go(func() { methods.Respond(ctx, c.nextResponse(ctx, id, b)) })
+		}
+	})
+	b.work()
+	stop()
+	if hasResponder.Swap(true) {
+		return nil, node.WaitSignal(ctx, nil) // Respond ends ctx
+	}
+	return c.nextResponse(ctx, id, b), nil
+}
+
+// nextResponse returns some answers of a batch, and keeps the batch if it has more.
+func (c *calls) nextResponse(ctx context.Context, id batchID, b *servedBatch) []byte {
 	answers, isLast, err := b.nextAnswers(ctx)
 	if isLast || err != nil {
 		b.cancel()
@@ -100,12 +117,16 @@ func (c *calls) answerBatch(ctx context.Context, request *shardedv1.KeyBatch) ([
 	} else {
 		c.batches.keep(id, b)
 	}
-	return answers, err
+	return encodeAnswers(answers, err)
 }
 
-// startBatch starts the requests of a batch, and returns when they have finished or each has its own goroutine. They do not
-// get the context of the call, which they may outlast.
-func (s *Service) startBatch(ctx context.Context, calls []shardedv1.KeyCall) (*servedBatch, error) {
+func encodeAnswers(answers []shardedv1.KeyAnswer, err error) []byte {
+	response := shardedv1.KeyAnswers{Answers: answers, Outcome: outcomeOf(err)}
+	return response.AppendTo(make([]byte, 0, response.Size()))
+}
+
+// newBatch prepares the requests of a batch. They do not get the context of the call, which they may outlast.
+func (s *Service) newBatch(ctx context.Context, calls []shardedv1.KeyCall) (*servedBatch, error) {
 	if len(calls) > maxBatchRequests {
 		return nil, refusef("the batch has %d requests, and the limit is %d", len(calls), maxBatchRequests)
 	}
@@ -134,28 +155,25 @@ func (s *Service) startBatch(ctx context.Context, calls []shardedv1.KeyCall) (*s
 		r := &requests[i]
 		s.adopt(&r.routedRequest, r.call.Operation)
 		r.ctx = methods.WithEncodedHeaders(batchCtx, r.call.Headers)
-		if own := timeoutOf(r.call.Operation); own < timeout-batchPatience {
+		if own := timeoutOf(r.call.Operation); own < timeout-answerPatience {
 			r.ctx, r.cancel = s.node.WithTimeout(r.ctx, own)
 		}
 		b.queue[i] = r
 	}
-	s.node.Go(b.work)
-	patience := batchPatience
-	if requests[0].isWrite {
-		patience = lane.Patience(len(requests))
-	}
-	_ = s.pause(context.Background(), patience, b.isOver) // too short to be worth watching ctx
+	return b, nil
+}
+
+// spread gives each waiting request a goroutine.
+func (b *servedBatch) spread() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for range b.queue {
-		s.node.Go(b.work)
+		b.s.node.Go(b.work)
 	}
-	return b, nil
 }
 
 // work takes steps of requests until none is waiting.
 func (b *servedBatch) work() {
-	stacks.Grow()
 	for r := b.next(nil); r != nil; {
 		isDone, err := r.step()
 		if isDone {
@@ -251,7 +269,7 @@ func (b *servedBatch) nextAnswers(ctx context.Context) (answers []shardedv1.KeyA
 	select {
 	case <-b.isOver:
 	default:
-		_ = s.pause(ctx, batchPatience, b.isOver) // there is an answer in any case
+		_ = s.pause(ctx, answerPatience, b.isOver) // there is an answer in any case
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
