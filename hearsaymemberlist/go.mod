@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109161816-9e4b2c7255d1
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109195454-6b5dbc693580
 )
 
 require (

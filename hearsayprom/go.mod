@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109161816-9e4b2c7255d1
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109195454-6b5dbc693580
 	github.com/prometheus/client_golang v1.25.0
 )
 
