@@ -59,7 +59,7 @@ func (d directory) add(ctx context.Context, id string, user *pb.User) error {
 		if item.Value.GetEmail() != "" {
 			return hearsay.WithCode(errors.New("the user exists"), http.StatusConflict)
 		}
-		item.Value, item.TTL = user, 0
+		item.Value = user
 		return d.index(ctx, item)
 	})
 }

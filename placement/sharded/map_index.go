@@ -83,19 +83,22 @@ func (m *Map[T]) indexedItems(ctx context.Context, index *Map[wire.Empty], prefi
 // ErrTaken is the error of [Map.Claim] if another key has the text.
 var ErrTaken = errors.New("sharded: the value is taken")
 
-// placeholderTTL is how long the empty value of a new key stays if its Modify does not finish.
+// placeholderTTL is how long a placeholder, the empty value of a new key, stays if its Modify does not finish.
 const placeholderTTL = time.Minute
 
 // Claim keeps a field unique among the values of m. Call it in the function of [Map.Modify], with its item, once that has the new value.
 // field returns the field, as a generated getter such as (*pb.User).GetEmail does. The error is ErrTaken if another key has the same
 // text there. An empty text needs no claim. Every write that sets the field must call Claim.
 //
-// Return the error of Claim from that function. A new key first gets an empty value for a minute, and the function then runs again. So
-// it must set item.TTL, and readers must take an empty value for a missing key.
+// Return the error of Claim from that function. A new key first gets an empty value for up to a minute, and the function then runs
+// again. Readers must take an empty value for a missing key.
 //
 // claims is another map, which has for each text the key that has last asked for it. A claim counts only while that key has the text.
 // So a crash blocks nobody, and changing or deleting the value frees the text. Never delete or write a claim yourself.
 func (m *Map[T]) Claim(ctx context.Context, claims *Map[wire.StringValue], field func(*T) string, item *Item[T]) error {
+	if item.isPlaceholder {
+		return errReadAgain // or the new value would keep the placeholder's expiry
+	}
 	if item.Value == nil || field(item.Value) == "" {
 		return nil
 	}
@@ -114,8 +117,8 @@ func (m *Map[T]) Claim(ctx context.Context, claims *Map[wire.StringValue], field
 	})
 }
 
-// reserve gives a missing key an empty value, and so a version that overrule can change. It first looks whether the text is taken, so that
-// a refusal seldom leaves such a value behind.
+// reserve gives a missing key a placeholder, and so a version that overrule can change. It first looks whether the text is taken, so that
+// a refusal seldom leaves one behind.
 func (m *Map[T]) reserve(ctx context.Context, claims *Map[wire.StringValue], field func(*T) string, text, key string) error {
 	var rival *T
 	claim, err := claims.Get(ctx, text)

@@ -3,6 +3,7 @@ package sharded
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -81,7 +82,7 @@ func TestRangeByTakesNoFailedReadForAStaleEntry(t *testing.T) {
 // setUnique gives a key a text that no other has. It calls afterClaim before each attempt to write the key.
 func (c *mapCluster) setUnique(claims *wordMap, key, text string, afterClaim func()) error {
 	return c.words.Modify(c.ctx, key, func(item *Item[word]) error {
-		item.Value, item.TTL = &word{Value: text}, 0
+		item.Value = &word{Value: text}
 		err := c.words.Claim(c.ctx, claims, (*word).GetValue, item)
 		if err == nil {
 			afterClaim()
@@ -106,6 +107,24 @@ func TestClaimCountsWhileItsKeyHasTheText(t *testing.T) {
 		t.Errorf("a get of the key that was refused gives %v", err)
 	}
 	c.check(errors.Join(set("a", "eve"), set("b", "ada"), c.remove("a"), set("b", "eve")))
+}
+
+func TestNewKeyOutlastsItsPlaceholder(t *testing.T) {
+	c := deployMap(t, 3, inMemory)
+	claims := c.addMap("claims", 2)
+	c.check(errors.Join(c.put("retried", "", placeholderTTL), c.put("without text", "", placeholderTTL))) // as after a crash
+	texts := map[string]string{"new": "ada", "retried": "eve", "without text": ""}
+	for _, key := range slices.Sorted(maps.Keys(texts)) {
+		c.check(c.try(func() error { return c.setUnique(claims, key, texts[key], func() {}) }))
+	}
+	c.run(2 * placeholderTTL)
+	for key, text := range texts {
+		value, err := new(word), error(nil)
+		c.check(c.try(func() error { value, err = c.words.Get(c.ctx, key); return nil }))
+		if err != nil || value.Value != text {
+			t.Errorf("%s has %v, with the error %v", key, value, err)
+		}
+	}
 }
 
 // A new key has the claim, and stalls before its write, until another has taken the text.

@@ -15,7 +15,7 @@ import (
 // firstConflictPause limits the random pause after the first conflict. The limit doubles with each further one.
 const firstConflictPause = 2 * time.Millisecond
 
-// errReadAgain is the error of a Claim that has written its key. Modify then begins again.
+// errReadAgain is the error of a Claim for a new key. Modify then begins again, and shows a placeholder as a missing value.
 var errReadAgain = errors.New("sharded: Claim belongs in the function of Modify, which must return its error")
 
 // Modify reads a key, lets a function change the item, and writes the result unless the key has been written meanwhile. In that
@@ -30,11 +30,15 @@ var errReadAgain = errors.New("sharded: Claim belongs in the function of Modify,
 // Modify needs two round trips, and is slow for a key that many write at once. See [Map.PutIf] for the other errors.
 func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[T]) error) error {
 	s := m.s
-	began := s.node.Now()
+	began, hidesPlaceholder := s.node.Now(), false
 	for limit := firstConflictPause; ; limit = min(2*limit, maxRequestRetryInterval) {
 		item, expires, err := m.readItem(ctx, key)
 		if err != nil {
 			return err
+		}
+		item.isPlaceholder = expires != 0 && m.codec.size(item.Value) == 0
+		if item.isPlaceholder && hidesPlaceholder {
+			item, expires = Item[T]{Key: key, Version: item.Version}, 0
 		}
 		before := item
 		switch err = change(&item); {
@@ -42,8 +46,9 @@ func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[
 			err = m.writeBack(ctx, before, item, expires)
 		case !errors.Is(err, errReadAgain):
 			return err // even ErrConflict, which is then about another key
-		case limit == firstConflictPause:
-			continue // nobody is in the way
+		case !hidesPlaceholder:
+			hidesPlaceholder = true
+			continue
 		default:
 			err = ErrConflict
 		}

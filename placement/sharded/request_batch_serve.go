@@ -103,7 +103,8 @@ func (c *calls) runBatch(ctx context.Context, id batchID, b *servedBatch) ([]byt
 	b.work()
 	stop()
 	if hasResponder.Swap(true) {
-		return nil, node.WaitSignal(ctx, nil) // Respond ends ctx
+		_ = node.WaitSignal(ctx, nil) // Respond ends ctx, and then this result is dropped
+		return encodeAnswers(nil, inDoubt(refusef("%s has not finished the request", node.ID()))), nil
 	}
 	return c.nextResponse(ctx, id, b), nil
 }

@@ -170,6 +170,11 @@ func TestSlowRequestHoldsUpNoOtherOfItsBatch(t *testing.T) {
 			if !c.services[holder.ID()].calls.batches.isEmpty() {
 				t.Error("the leaseholder keeps a finished batch")
 			}
+			for _, series := range c.services[holder.ID()].pipeline.Durations() {
+				if series.Method == strings.TrimSuffix(batchMethod, "/") && series.Outcome != "ok" {
+					t.Errorf("the metrics have %+v", series)
+				}
+			}
 		})
 	}
 }
