@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109195454-6b5dbc693580
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109200856-925497b9df3b
 	hearsay.invalid/memberlist v0.5.4
 )
 
