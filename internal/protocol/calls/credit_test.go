@@ -207,7 +207,7 @@ func TestCreditGoesOnAfterALateResponse(t *testing.T) {
 	} {
 		w := newFarWorld(1, 3000)
 		w.fetch(t, 3000)
-		timely, resumesAt := w.travel, w.now.Add(6*farTrip)
+		timely, resumesAt := w.travel, w.now.Add(10*farTrip)
 		w.travel = func(m *message) (time.Duration, bool) {
 			if isLate(*m) || w.caller.Stats.Repeated > 0 && w.now < resumesAt { // no retransmission overtakes it
 				return max(resumesAt.Sub(w.now), farTrip/2), true
