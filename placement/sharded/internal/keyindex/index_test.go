@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -108,6 +109,38 @@ func TestOnlyRecentChangesKeepTheirDataAndCommit(t *testing.T) {
 	}
 	if want := "0 11 12c "; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOverwritingKeepsTheOrderAndTheArrays(t *testing.T) {
+	random := rand.New(rand.NewPCG(testenv.Seed(1), 0))
+	keys := make([]string, 500)
+	for i := range keys {
+		keys[i] = fmt.Sprintf("%03d%s", i, strings.Repeat("-", i%7))
+	}
+	var e Index
+	overwrite := func() {
+		for _, i := range random.Perm(len(keys)) {
+			e.Compact(e.Set(Entry{Key: keys[i], Size: i}))
+		}
+	}
+	overwrite()
+	e.LeastKeys("", 1)
+	overwrite()
+	for range 10 {
+		first := &e.log.records[0]
+		overwrite()
+		if first != &e.log.records[0] {
+			t.Fatal("the log has moved to a new array")
+		}
+		if got := e.LeastKeys("", len(keys)+1); !slices.Equal(got, keys) {
+			t.Fatalf("the keys are %q", got)
+		}
+		for i, key := range keys {
+			if got := e.Get(key).Size; got != i {
+				t.Fatalf("the key %q has the size %d", key, got)
+			}
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"math"
+	"math/bits"
 	"sort"
 )
 
@@ -16,8 +17,9 @@ type changeLog struct {
 	records []record
 	// keys has the keys of the records, back to back.
 	keys []byte
-	// slots is a hash table with linear probing. A slot is 0, or 1 plus the position of a key's last record. It has more
-	// slots than records has capacity, so it is never full.
+	// slots is a hash table with linear probing. A slot is 0, or has 1 plus the position of a key's last record in the bits of
+	// positionMask. Its other bits are from the key's hash, so that a search seldom reads another key. There are more slots than
+	// records has capacity, so the table is never full.
 	slots []uint32
 	// order has the position of any one record of each key, sorted by key. It is nil until it is needed (order.go).
 	order []uint32
@@ -68,16 +70,24 @@ func (l *changeLog) key(at int) []byte {
 	return l.keys[begin:l.records[at].keyEnd]
 }
 
-// slot returns the slot of a key, or the free one that it would get.
-func (l *changeLog) slot(key []byte) *uint32 {
-	i := int(maphash.Bytes(slotSeed, key) >> 32 * uint64(len(l.slots)) >> 32)
-	for l.slots[i] != 0 && !bytes.Equal(l.key(int(l.slots[i]-1)), key) {
-		i++
+func (l *changeLog) positionMask() uint32 { return 1<<bits.Len(uint(cap(l.records))) - 1 }
+
+// positionIn returns the position that a slot has, or -1.
+func (l *changeLog) positionIn(slot uint32) int { return int(slot&l.positionMask()) - 1 }
+
+// slot returns the slot of a key, or the free one that it would get. tag has the bits that it takes from the key's hash.
+func (l *changeLog) slot(key []byte) (slot *uint32, tag uint32) {
+	hash, tagMask := maphash.Bytes(slotSeed, key), ^l.positionMask()
+	tag = uint32(hash) & tagMask
+	for i := int(hash >> 32 * uint64(len(l.slots)) >> 32); ; i++ {
 		if i == len(l.slots) {
 			i = 0
 		}
+		slot = &l.slots[i]
+		if *slot == 0 || *slot&tagMask == tag && bytes.Equal(l.key(l.positionIn(*slot)), key) {
+			return slot, tag
+		}
 	}
-	return &l.slots[i]
 }
 
 // find returns the position of the current record of a key.
@@ -85,7 +95,8 @@ func (l *changeLog) find(key string) (at int, ok bool) {
 	if l.current == 0 {
 		return 0, false
 	}
-	at = int(*l.slot([]byte(key))) - 1
+	slot, _ := l.slot([]byte(key))
+	at = l.positionIn(*slot)
 	return at, at >= 0 && l.records[at].state == stateCurrent
 }
 
@@ -125,11 +136,12 @@ func (l *changeLog) add(key []byte, r record) {
 	l.keys = append(l.keys, key...)
 	r.keyEnd = len(l.keys)
 	l.records = append(l.records, r)
-	slot := l.slot(key)
+	at := len(l.records) - 1
+	slot, tag := l.slot(l.key(at))
 	if *slot == 0 {
-		l.noteNewKey(len(l.records) - 1)
+		l.noteNewKey(at)
 	}
-	*slot = uint32(len(l.records))
+	*slot = tag | uint32(at+1)
 	if r.state == stateCurrent {
 		l.current++
 	}
@@ -152,25 +164,39 @@ func (l *changeLog) compact(upTo uint64) {
 	}
 }
 
-// rebuild moves the log to new arrays. It drops the records of removed keys, and the outdated ones up to a change. It leaves
-// room for a sixth more, so a log whose keys are only overwritten is compacted before it is full.
+// rebuild drops the records of removed keys, and the outdated ones up to a change. It leaves room for about a sixth more, so a log
+// whose keys are only overwritten is compacted before it is full.
 func (l *changeLog) rebuild(upTo uint64) {
+	sorted := l.changesInOrder()
 	records, keyBytes := 0, 0
 	for at := range l.records {
 		if l.keeps(at, upTo) {
 			records++
 			keyBytes += len(l.key(at))
+		} else {
+			l.records[at].state = stateRemoved
 		}
 	}
-	room := records/6 + min(records, 32) + 1
-	next := newChangeLog(records+room, keyBytes+room*(keyBytes/max(records, 1)+1))
-	for at, r := range l.records {
-		if l.keeps(at, upTo) {
-			next.add(l.key(at), r)
+	next, keyBegin := l.emptied(records, keyBytes), 0
+	for _, r := range l.records { // next may share the arrays, but never overtakes this loop
+		if r.state != stateRemoved {
+			next.add(l.keys[keyBegin:r.keyEnd], r)
 		}
+		keyBegin = r.keyEnd
 	}
-	next.takeOrder(l)
+	next.setOrder(sorted)
 	*l = next
+}
+
+// emptied returns the log that rebuild fills with a number of records. It has the same arrays if their size is still about right.
+func (l *changeLog) emptied(records, keyBytes int) changeLog {
+	room := records/6 + min(records, 32) + 1
+	keyBytes += room * (keyBytes/max(records, 1) + 1)
+	if excess := cap(l.records) - (records + room); max(excess, -excess) > room/4 || cap(l.keys) > 2*keyBytes {
+		return newChangeLog(records+room, keyBytes)
+	}
+	clear(l.slots)
+	return changeLog{records: l.records[:0], keys: l.keys[:0], slots: l.slots}
 }
 
 func (l *changeLog) keeps(at int, upTo uint64) bool {

@@ -30,7 +30,7 @@ func (l *changeLog) sort() {
 	l.order = make([]uint32, 0, l.current+l.removed)
 	for _, slot := range l.slots {
 		if slot != 0 {
-			l.order = append(l.order, slot-1)
+			l.order = append(l.order, uint32(l.positionIn(slot)))
 		}
 	}
 	slices.SortFunc(l.order, func(a, b uint32) int { return bytes.Compare(l.key(int(a)), l.key(int(b))) })
@@ -49,15 +49,28 @@ func (l *changeLog) noteNewKey(at int) {
 	}
 }
 
-// takeOrder fills order from that of the log which this one replaces.
-func (l *changeLog) takeOrder(old *changeLog) {
-	if old.order == nil {
+// changesInOrder returns the last change of each key that has an entry, sorted by key. Unlike positions, they outlast a rebuild.
+// The result is nil if order is.
+func (l *changeLog) changesInOrder() []uint64 {
+	if l.order == nil {
+		return nil
+	}
+	changes := make([]uint64, 0, l.current)
+	for _, at := range l.order {
+		if latest, hasEntry := l.find(string(l.key(int(at)))); hasEntry {
+			changes = append(changes, l.records[latest].change)
+		}
+	}
+	return changes
+}
+
+// setOrder fills order from a result of changesInOrder.
+func (l *changeLog) setOrder(changes []uint64) {
+	if changes == nil {
 		return
 	}
-	l.order = make([]uint32, 0, l.current)
-	for _, at := range old.order {
-		if slot := *l.slot(old.key(int(at))); slot != 0 {
-			l.order = append(l.order, slot-1)
-		}
+	l.order = make([]uint32, len(changes))
+	for i, change := range changes {
+		l.order[i] = uint32(l.firstAfter(change - 1))
 	}
 }
