@@ -64,6 +64,9 @@ func (d *driver) WaitSignal(ctx context.Context, signal <-chan struct{}) error {
 // Now implements nodecore.Driver.
 func (*driver) Now() time.Time { return time.Now() }
 
+// Elapsed implements nodecore.Driver.
+func (d *driver) Elapsed() membership.Instant { return d.gossiper.Now() }
+
 // Publish implements nodecore.Driver.
 func (d *driver) Publish(events ...Event) { d.events.Publish(events...) }
 
@@ -72,7 +75,7 @@ func (d *driver) StartHandler(job *methods.Job) {
 	n := (*Node)(d)
 	parent := job.Context(n.running)
 	go func() {
-		stacks.Grow()
+		stacks.GrowLarge()
 		ctx, now := parent, time.Now()
 		if timeout, ok := job.Timeout(n.gossiper.At(now)); ok {
 			limited := lazydeadline.New(parent, now.Add(timeout))

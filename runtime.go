@@ -71,6 +71,7 @@ func (n *Node) Runtime() Runtime {
 		Host:          n.core,
 		ProbeInterval: n.core.ProbeInterval(),
 		DataDir:       n.cfg.DataDir,
+		Elapsed:       n.driver().Elapsed,
 		Clocks:        n.clocks,
 		Keys:          n.Keys,
 		ReloadFiles:   n.reloadFiles,

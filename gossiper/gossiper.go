@@ -62,6 +62,9 @@ func New(cfg Config) (*Gossiper, error) {
 // change that an event describes is in the view before the event is published.
 func (g *Gossiper) View() *membership.View { return g.view.Load() }
 
+// Now returns the protocol time. It may be called after Start. It reads one clock of the system, whereas time.Now reads two.
+func (g *Gossiper) Now() membership.Instant { return membership.Instant(time.Since(g.startedAt)) }
+
 // At converts a result of time.Now to protocol time. It may be called after Start.
 func (g *Gossiper) At(now time.Time) membership.Instant {
 	return membership.Instant(now.Sub(g.startedAt))

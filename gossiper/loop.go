@@ -63,30 +63,29 @@ func (g *Gossiper) Stop() error {
 func (g *Gossiper) loop() {
 	defer g.cfg.OnEnd()
 	defer close(g.done)
-	clock := func() membership.Instant { return membership.Instant(time.Since(g.startedAt)) } // reads one clock, and time.Now two
 	ticker := g.cfg.NewTicker(g.cfg.TickInterval)
 	defer ticker.Stop()
 	ready := g.cfg.Transport.Ready()
 	isPosted := false // a call of Post has woken the loop
 	var burst burstDetector
-	for now := clock(); ; now = clock() {
+	for now := g.Now(); ; now = g.Now() {
 		if g.err = g.stepLoop(now); g.err != nil {
 			return
 		}
-		ticker.Reset(g.waitTime(clock()))
+		ticker.Reset(g.waitTime(g.Now()))
 		wasPosted := isPosted
 		isPosted = false
 		select {
 		case <-ticker.C():
 		case <-ready:
 		case c := <-g.mailbox:
-			at := clock()
+			at := g.Now()
 			g.run(c, at)
 			isPosted = c.waiter == nil
 			if isPosted {
 				if burst.isLikely(wasPosted, at.Sub(now)) {
 					runtime.Gosched()
-					burst.yielded(len(g.mailbox), clock().Sub(at))
+					burst.yielded(len(g.mailbox), g.Now().Sub(at))
 				}
 			}
 		case <-g.stop:

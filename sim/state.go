@@ -29,6 +29,7 @@ func (n *Node) Runtime() hearsay.Runtime {
 		IsSimulated:      true,
 		SimulatedDataDir: n.config.DataDir,
 		SimulatedDisk:    &n.disk,
+		Elapsed:          n.node.Elapsed,
 		Clocks:           n.node.Clocks,
 	}
 	if n.machine != nil {

@@ -149,5 +149,8 @@ func (n *Node) Written() map[state.Slot]string {
 	return n.process.written
 }
 
+// Elapsed reads the monotonic clock.
+func (n *Node) Elapsed() membership.Instant { return n.local() }
+
 // Clocks reads the monotonic clock and the wall clock.
 func (n *Node) Clocks() (membership.Instant, time.Time) { return n.local(), n.Wall() }

@@ -75,6 +75,9 @@ func (p *process) WaitSignal(ctx context.Context, signal <-chan struct{}) error 
 // Now reads the wall clock of the node.
 func (p *process) Now() time.Time { return p.node.Wall() }
 
+// Elapsed implements nodecore.Driver.
+func (p *process) Elapsed() membership.Instant { return p.node.Elapsed() }
+
 // Save writes the state file at once, and without a fault.
 func (p *process) Save(file nodecore.StateFile) { p.node.File = file }
 

@@ -10,3 +10,12 @@ func Grow() {
 	var frame [4 << 10]byte
 	runtime.KeepAlive(&frame)
 }
+
+// GrowLarge is Grow with 16 KiB, for the handlers of calls. A read from a disk store needs that much, and would otherwise spend a
+// twelfth of its time on copying the stack.
+//
+//go:noinline
+func GrowLarge() {
+	var frame [8 << 10]byte
+	runtime.KeepAlive(&frame)
+}

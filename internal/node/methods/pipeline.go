@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
+
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // CallInfo describes a call to an Interceptor.
@@ -24,8 +25,8 @@ type Interceptor func(ctx context.Context, call CallInfo, next func(context.Cont
 
 // Host is the node of a Pipeline.
 type Host interface {
-	// Now is that of hearsay.AnyNode.
-	Now() time.Time
+	// Elapsed reads its monotonic clock.
+	Elapsed() membership.Instant
 	// WaitSignal is that of hearsay.AnyNode.
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 }
@@ -70,13 +71,13 @@ type Sender func(ctx context.Context) ([]Answer[[]byte], error)
 
 // Call makes a call through the interceptors.
 func (p *Pipeline) Call(ctx context.Context, call CallInfo, send Sender) (answers []Answer[[]byte], err error) {
-	began := p.host.Now()
+	began := p.host.Elapsed()
 	if chain := p.interceptorsOf(call); len(chain) > 0 {
 		answers, err = p.callThrough(ctx, chain, call, send)
 	} else {
 		answers, err = p.checkAndSend(ctx, call, send)
 	}
-	p.meter.add(call, outcomeOf(err), p.host.Now().Sub(began))
+	p.meter.add(call, outcomeOf(err), p.host.Elapsed().Sub(began))
 	return answers, err
 }
 
@@ -115,10 +116,10 @@ func (h *handling) run(ctx context.Context, handle Handler, request []byte) (res
 		h.takeTrailer()
 	}
 	p := h.pipeline
-	began, result := p.host.Now(), outcomeError
+	began, result := p.host.Elapsed(), outcomeError
 	defer func() { // also after a panic
 		p.budget.resize(h, 0)
-		p.meter.add(h.CallInfo, result, p.host.Now().Sub(began))
+		p.meter.add(h.CallInfo, result, p.host.Elapsed().Sub(began))
 	}()
 	if chain := p.interceptorsOf(h.CallInfo); len(chain) > 0 {
 		response, err = handleThrough(ctx, chain, h.CallInfo, handle, request)

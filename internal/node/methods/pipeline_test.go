@@ -18,10 +18,10 @@ import (
 // clock is a Host whose time a test moves.
 type clock struct {
 	Host
-	now time.Time
+	now membership.Instant
 }
 
-func (c *clock) Now() time.Time { return c.now }
+func (c *clock) Elapsed() membership.Instant { return c.now }
 
 func TestInterceptorsCannotRepeatOrFakeACall(t *testing.T) {
 	type next = func(context.Context) error

@@ -28,7 +28,9 @@ type Runtime struct {
 	SimulatedDataDir string
 	// SimulatedDisk outlives the processes of a simulated node. It is nil for a real node.
 	SimulatedDisk *logfile.Disk
-	// Clocks reads the monotonic clock of the process, and the wall clock.
+	// Elapsed reads the monotonic clock of the process.
+	Elapsed func() membership.Instant
+	// Clocks reads that clock and the wall clock, at the same moment.
 	Clocks func() (membership.Instant, time.Time)
 	// IsEncrypted is a function, because a transport reads its keys again while it runs.
 	IsEncrypted func() bool

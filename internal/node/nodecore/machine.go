@@ -26,6 +26,8 @@ type Driver interface {
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 	// Now reads the wall clock.
 	Now() time.Time
+	// Elapsed reads the monotonic clock of the process.
+	Elapsed() membership.Instant
 	// Deadline returns the time at which ctx ends, or membership.Never.
 	Deadline(ctx context.Context) membership.Instant
 

@@ -54,7 +54,7 @@ func (c Config) Check() error {
 // Start lets a node with a quorum compete for a valid job, from the return of awaitUsable until the node ends. It does not wait.
 func Start(node hearsay.AnyNode, c Config, awaitUsable func(context.Context) error) {
 	j := &job{node: node, name: c.Name, schedule: c.Schedule, run: c.Run, clock: nodeapi.Of(node).Host.Clock()}
-	j.started, _ = nodeapi.Of(node).Clocks()
+	j.started = nodeapi.Of(node).Elapsed()
 	node.Go(func() {
 		if awaitUsable(context.Background()) == nil {
 			j.compete()
@@ -114,7 +114,7 @@ func (j *job) step(tenure locks.Tenure, token uint64) {
 		return
 	}
 	if j.last.at.IsZero() && !j.schedule.runsAtOnce() {
-		elapsed, _ := nodeapi.Of(j.node).Clocks()
+		elapsed := nodeapi.Of(j.node).Elapsed()
 		j.record(tenure, jobRecord{at: clock.Latest.Add(-elapsed.Sub(j.started))})
 		return
 	}

@@ -27,7 +27,7 @@ type Attempt struct {
 
 // NewAttempt returns an attempt that begins now.
 func NewAttempt(node hearsay.AnyNode, period time.Duration) Attempt {
-	began, _ := nodeapi.Of(node).Clocks()
+	began := nodeapi.Of(node).Elapsed()
 	return Attempt{node, nodeapi.Of(node).Host.Clock(), period, began}
 }
 
@@ -53,7 +53,7 @@ func (a Attempt) Decide(tenure locks.Tenure) (Turn, error) {
 		}
 		now = awaitClock(tenure, a.node, a.clock)
 	}
-	elapsed, _ := nodeapi.Of(a.node).Clocks()
+	elapsed := nodeapi.Of(a.node).Elapsed()
 	return turnOf(decodeJobRecord(value).comparedWith(now.Latest), a.period, now.Earliest.Add(-elapsed.Sub(a.began))), nil
 }
 

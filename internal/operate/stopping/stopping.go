@@ -242,6 +242,6 @@ func (s *stop) timeOf(share percent) time.Duration { return share.of(s.timeout) 
 
 // now reads the monotonic clock, so that a step of the wall clock changes no phase.
 func (s *stop) now() membership.Instant {
-	now, _ := s.runtime.Clocks()
+	now := s.runtime.Elapsed()
 	return now
 }
