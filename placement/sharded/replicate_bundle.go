@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -58,7 +59,9 @@ func (s *Service) sendBundle(followers []*follower, release func()) {
 	if len(parts) == 0 {
 		return
 	}
-	response, err := s.calls.sendFragment(s.ctx, to, encodeBundle(parts, size))
+	encoded := buffers.Get(size)
+	response, err := s.calls.sendFragment(s.ctx, to, encodeBundle(encoded, parts))
+	buffers.Put(encoded)
 	for i, p := range parts {
 		var reply []byte
 		if err == nil && i < len(response.Parts) {
@@ -67,6 +70,7 @@ func (s *Service) sendBundle(followers []*follower, release func()) {
 		if p.acknowledge(reply) != nil {
 			s.node.Go(p.follower.send) // in a call of its own, the message can wait for its shard, or get its error
 		}
+		p.batch.release()
 	}
 }
 
@@ -88,10 +92,9 @@ func (f *follower) nextPart() (b *batch, to *member, size int) {
 	return b, f.member, size
 }
 
-// encodeBundle encodes messages with a total size.
-func encodeBundle(parts []part, size int) shardedv1.Piece {
+// encodeBundle encodes messages into a buffer that has room for them.
+func encodeBundle(encoded []byte, parts []part) shardedv1.Piece {
 	bundle := shardedv1.Piece{Parts: make([]shardedv1.Part, len(parts))}
-	encoded := make([]byte, 0, size)
 	for i, p := range parts {
 		begin := len(encoded)
 		encoded = p.batch.AppendTo(encoded)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/lane"
@@ -235,7 +236,7 @@ func (s *Service) fetchAnswers(ctx context.Context, sent []*batchedCall, size in
 		to := sent[0].to
 		answers, err := s.callBatch(ctx, to, func(token []byte) []byte {
 			head := shardedv1.KeyBatch{Token: token, Lineage: s.binding.groupLineage.Load(), Number: number}
-			return appendCalls(head.AppendTo(make([]byte, 0, head.Size()+size)), unsent)
+			return appendCalls(head.AppendTo(buffers.Get(head.Size()+size)), unsent)
 		})
 		if err != nil && unsent == nil { // whatever has become of this call, the first one has arrived
 			return inDoubt(err)
@@ -274,9 +275,15 @@ func appendCalls(encoded []byte, calls []*batchedCall) []byte {
 // callBatch makes one call of a batch. The error is a refusal.
 func (s *Service) callBatch(ctx context.Context, to *member, encode func(token []byte) []byte) ([]shardedv1.KeyAnswer, error) {
 	var response shardedv1.KeyAnswers
-	encoded, err := s.calls.call(ctx, to, batchMethod, encode)
+	var request []byte
+	encoded, err := s.calls.call(ctx, to, batchMethod, func(token []byte) []byte {
+		request = encode(token)
+		return request
+	})
+	buffers.Put(request)
 	if err == nil {
 		err = response.UnmarshalLimits(encoded, messageLimits)
+		buffers.Put(encoded)
 	}
 	if err != nil {
 		return nil, s.refusalOfCall(to, err)

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/lane"
@@ -25,6 +27,7 @@ const answerPatience = 2 * time.Millisecond
 // servedBatch is a batch on the leaseholder.
 type servedBatch struct {
 	s *Service
+	*batchMemory
 	// cancel ends the requests.
 	cancel context.CancelFunc
 	// hasAnswer is closed while answers is not empty. Only nextAnswers replaces it.
@@ -42,6 +45,28 @@ type servedBatch struct {
 	answers []shardedv1.KeyAnswer
 	// readBytes is the size of all values that were read.
 	readBytes int
+}
+
+// batchMemory is the larger part of a servedBatch, which a later one reuses.
+type batchMemory struct {
+	message  shardedv1.KeyBatch
+	requests []servedRequest
+	// queued and answered are the arrays of servedBatch.queue and servedBatch.answers.
+	queued   []*servedRequest
+	answered []shardedv1.KeyAnswer
+}
+
+var spareBatches = sync.Pool{New: func() any { return new(batchMemory) }}
+
+// release gives the memory up. No goroutine may work on its batch any more.
+func (m *batchMemory) release() {
+	for i := range m.message.Calls {
+		call := &m.message.Calls[i]
+		call.Headers, call.Request = nil, nil // an interceptor or a codec of the application may have kept them
+	}
+	clear(m.requests)
+	clear(m.answered)
+	spareBatches.Put(m)
 }
 
 // servedRequest is one request of a servedBatch.
@@ -68,10 +93,13 @@ const (
 
 // handleBatch serves the first call of a batch, or a later one that asks for its missing answers.
 func (c *calls) handleBatch(ctx context.Context, encoded []byte) ([]byte, error) {
-	var request shardedv1.KeyBatch
-	if err := request.UnmarshalLimits(encoded, messageLimits); err != nil {
+	methods.PassResponse(ctx)
+	memory := spareBatches.Get().(*batchMemory)
+	request, budget := &memory.message, messageLimits.Budget(len(encoded))
+	if err := request.UnmarshalWithin(encoded, &budget); err != nil {
 		return nil, err
 	}
+	buffers.Put(encoded)
 	if err := c.checkForwarder(ctx, request.Token, request.Lineage); err != nil {
 		return encodeAnswers(nil, err), nil
 	}
@@ -83,7 +111,7 @@ func (c *calls) handleBatch(ctx context.Context, encoded []byte) ([]byte, error)
 		}
 		return c.nextResponse(ctx, id, b), nil
 	}
-	b, err := c.s.newBatch(ctx, request.Calls)
+	b, err := c.s.newBatch(ctx, memory)
 	if err != nil {
 		return encodeAnswers(nil, err), nil
 	}
@@ -112,6 +140,9 @@ func (c *calls) runBatch(ctx context.Context, id batchID, b *servedBatch) ([]byt
 // nextResponse returns some answers of a batch, and keeps the batch if it has more.
 func (c *calls) nextResponse(ctx context.Context, id batchID, b *servedBatch) []byte {
 	answers, isLast, err := b.nextAnswers(ctx)
+	if isLast { // every request has its answer, so the goroutines that are left find the queue empty
+		defer b.release()
+	}
 	if isLast || err != nil {
 		b.cancel()
 		c.batches.forget(id)
@@ -123,17 +154,21 @@ func (c *calls) nextResponse(ctx context.Context, id batchID, b *servedBatch) []
 
 func encodeAnswers(answers []shardedv1.KeyAnswer, err error) []byte {
 	response := shardedv1.KeyAnswers{Answers: answers, Outcome: outcomeOf(err)}
-	return response.AppendTo(make([]byte, 0, response.Size()))
+	return response.AppendTo(buffers.Get(response.Size()))
 }
 
 // newBatch prepares the requests of a batch. They do not get the context of the call, which they may outlast.
-func (s *Service) newBatch(ctx context.Context, calls []shardedv1.KeyCall) (*servedBatch, error) {
+func (s *Service) newBatch(ctx context.Context, memory *batchMemory) (*servedBatch, error) {
+	calls := memory.message.Calls
 	if len(calls) > maxBatchRequests {
 		return nil, refusef("the batch has %d requests, and the limit is %d", len(calls), maxBatchRequests)
 	}
 	var timeout time.Duration
 	caller := hearsay.CallerID(ctx)
-	requests := make([]servedRequest, len(calls))
+	memory.requests = resized(memory.requests, len(calls))
+	memory.queued = resized(memory.queued, 3*len(calls)) // for each batchStep
+	memory.answered = resized(memory.answered, len(calls))
+	requests := memory.requests
 	for i := range calls {
 		call := &calls[i]
 		if call.Operation == nil || call.Operation.IsRelay {
@@ -148,8 +183,8 @@ func (s *Service) newBatch(ctx context.Context, calls []shardedv1.KeyCall) (*ser
 		timeout = max(timeout, timeoutOf(call.Operation))
 	}
 	timeout = min(timeout, s.timeLeft(ctx))
-	b := &servedBatch{s: s, hasAnswer: make(chan struct{}), isOver: make(chan struct{}), unfinished: len(calls)}
-	b.queue, b.answers = make([]*servedRequest, len(calls), 3*len(calls)), make([]shardedv1.KeyAnswer, 0, len(calls))
+	b := &servedBatch{s: s, batchMemory: memory, hasAnswer: make(chan struct{}), isOver: make(chan struct{}), unfinished: len(calls)}
+	b.queue, b.answers = memory.queued[:len(calls)], memory.answered[:0]
 	var batchCtx context.Context
 	batchCtx, b.cancel = s.node.WithTimeout(context.Background(), timeout)
 	for i := range requests {
@@ -163,6 +198,8 @@ func (s *Service) newBatch(ctx context.Context, calls []shardedv1.KeyCall) (*ser
 	}
 	return b, nil
 }
+
+func resized[T any](s []T, length int) []T { return slices.Grow(s[:0], length)[:length] }
 
 // spread gives each waiting request a goroutine.
 func (b *servedBatch) spread() {

@@ -248,6 +248,29 @@ func TestEachRequestOfABatchHasItsInterceptorsHeadersAndMetrics(t *testing.T) {
 	}
 }
 
+func TestLaterBatchesLeaveTheContextsOfEarlierOnesAlone(t *testing.T) {
+	c, keys := deployWarmMap(t, 3, inMemory), numberedKeys(60)
+	kept := map[context.Context]string{}
+	for _, n := range c.Nodes() {
+		c.check(hearsay.Intercept(n, func(ctx context.Context, _ hearsay.CallInfo, next func(context.Context) error) error {
+			kept[ctx] = hearsay.Header(ctx, "tenant")
+			return next(ctx)
+		}))
+	}
+	for _, tenant := range []string{"ada", "bob", "eve"} {
+		endings := c.burst(keys, func(key string) error { return c.words.Put(hearsay.WithHeader(c.ctx, "tenant", tenant), key, &word{}, 0) })
+		c.until(func() bool { return len(endings) == len(keys) })
+	}
+	if len(kept) < 3*len(keys) || callsOf(c.words.s, batchMethod) == 0 {
+		t.Fatalf("the interceptors have kept %d contexts of %d batches", len(kept), callsOf(c.words.s, batchMethod))
+	}
+	for ctx, want := range kept {
+		if got := hearsay.Header(ctx, "tenant"); got != want {
+			t.Fatalf("the header has changed from %q to %q", want, got)
+		}
+	}
+}
+
 func TestBatchEndsWithItsCallers(t *testing.T) {
 	for name, end := range map[string]func(c *mapCluster, cancel func()){
 		"they give up":   func(_ *mapCluster, cancel func()) { cancel() },

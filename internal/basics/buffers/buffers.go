@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// MinBytes is the size below which the allocator is as fast as a pool.
-	MinBytes = 2 << 10
+	// MinBytes is the size below which a pool saves too little.
+	MinBytes = 512
 	// maxBytes fits the largest request with its header.
 	maxBytes = 264 << 10
 )
