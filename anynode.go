@@ -25,7 +25,8 @@ import (
 // A simulated node differs in a few details. Its contexts have no Deadline, and a panic in a handler fails the
 // simulation. Once its process has stopped, Go does nothing, Joined is false, and Generation is 0.
 //
-// To wrap a node, embed this interface.
+// To wrap a node, embed this interface. hearsay's own libraries reuse the bytes of their calls, so a wrapper of Call or HandleCalls
+// must copy those that it keeps.
 type AnyNode interface {
 	// ID returns the node ID.
 	ID() string

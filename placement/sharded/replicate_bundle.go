@@ -70,7 +70,7 @@ func (s *Service) sendBundle(followers []*follower, release func()) {
 		if p.acknowledge(reply) != nil {
 			s.node.Go(p.follower.send) // in a call of its own, the message can wait for its shard, or get its error
 		}
-		p.batch.release()
+		p.batch.recycle()
 	}
 }
 

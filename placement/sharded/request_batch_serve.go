@@ -56,17 +56,17 @@ type batchMemory struct {
 	answered []shardedv1.KeyAnswer
 }
 
-var spareBatches = sync.Pool{New: func() any { return new(batchMemory) }}
+var spareBatchMemory = sync.Pool{New: func() any { return new(batchMemory) }}
 
-// release gives the memory up. No goroutine may work on its batch any more.
-func (m *batchMemory) release() {
+// recycle gives the memory up. No goroutine may work on its batch any more.
+func (m *batchMemory) recycle() {
 	for i := range m.message.Calls {
 		call := &m.message.Calls[i]
 		call.Headers, call.Request = nil, nil // an interceptor or a codec of the application may have kept them
 	}
 	clear(m.requests)
 	clear(m.answered)
-	spareBatches.Put(m)
+	spareBatchMemory.Put(m)
 }
 
 // servedRequest is one request of a servedBatch.
@@ -94,10 +94,10 @@ const (
 // handleBatch serves the first call of a batch, or a later one that asks for its missing answers.
 func (c *calls) handleBatch(ctx context.Context, encoded []byte) ([]byte, error) {
 	methods.PassResponse(ctx)
-	memory := spareBatches.Get().(*batchMemory)
+	memory := spareBatchMemory.Get().(*batchMemory)
 	request, budget := &memory.message, messageLimits.Budget(len(encoded))
 	if err := request.UnmarshalWithin(encoded, &budget); err != nil {
-		return nil, err
+		return nil, messageLimits.Explain(err, len(encoded), &budget)
 	}
 	buffers.Put(encoded)
 	if err := c.checkForwarder(ctx, request.Token, request.Lineage); err != nil {
@@ -105,6 +105,7 @@ func (c *calls) handleBatch(ctx context.Context, encoded []byte) ([]byte, error)
 	}
 	id := batchID{hearsay.CallerID(ctx), request.Number}
 	if len(request.Calls) == 0 {
+		memory.recycle()
 		b, err := c.batches.take(id)
 		if err != nil {
 			return encodeAnswers(nil, err), nil
@@ -140,8 +141,9 @@ func (c *calls) runBatch(ctx context.Context, id batchID, b *servedBatch) ([]byt
 // nextResponse returns some answers of a batch, and keeps the batch if it has more.
 func (c *calls) nextResponse(ctx context.Context, id batchID, b *servedBatch) []byte {
 	answers, isLast, err := b.nextAnswers(ctx)
-	if isLast { // every request has its answer, so the goroutines that are left find the queue empty
-		defer b.release()
+	response := encodeAnswers(answers, err) // before another handler can take the batch
+	if isLast {                             // every request has its answer, so the goroutines that are left find the queue empty
+		b.recycle()
 	}
 	if isLast || err != nil {
 		b.cancel()
@@ -149,7 +151,7 @@ func (c *calls) nextResponse(ctx context.Context, id batchID, b *servedBatch) []
 	} else {
 		c.batches.keep(id, b)
 	}
-	return encodeAnswers(answers, err)
+	return response
 }
 
 func encodeAnswers(answers []shardedv1.KeyAnswer, err error) []byte {

@@ -258,7 +258,9 @@ func TestLaterBatchesLeaveTheContextsOfEarlierOnesAlone(t *testing.T) {
 		}))
 	}
 	for _, tenant := range []string{"ada", "bob", "eve"} {
-		endings := c.burst(keys, func(key string) error { return c.words.Put(hearsay.WithHeader(c.ctx, "tenant", tenant), key, &word{}, 0) })
+		endings := c.burst(keys, func(key string) error {
+			return c.words.Put(hearsay.WithHeader(c.ctx, "tenant", tenant), key, &word{}, 0)
+		})
 		c.until(func() bool { return len(endings) == len(keys) })
 	}
 	if len(kept) < 3*len(keys) || callsOf(c.words.s, batchMethod) == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // expectText checks that a key has a value on both its owners.
@@ -123,4 +124,36 @@ func TestPanicInDoLeavesTheKeyAsItWasOnDisk(t *testing.T) {
 		d.settle()
 		d.expectAll("old")
 	})
+}
+
+// armedStore panics in the first Save after isArmed is set.
+type armedStore struct {
+	store
+	isArmed *bool
+}
+
+func (s armedStore) Save(key string) ([]byte, error) {
+	if *s.isArmed {
+		*s.isArmed = false
+		panic("in Save")
+	}
+	return s.store.Save(key)
+}
+
+func TestRequestIsNoLongerRunningAfterAPanicOfTheStore(t *testing.T) {
+	isArmed := false
+	c := simulate(t, setup{
+		seed: testenv.Seed(1), nodes: 3, copies: 2, shards: 1,
+		wrap: func(_ *sim.Node, data store) Store { return armedStore{data, &isArmed} },
+	})
+	holder := c.member("k0", true)
+	s := c.services[holder.ID()]
+	var cause any
+	c.in(holder, func() {
+		defer func() { cause = recover() }()
+		_ = s.Do(holder.Context(time.Second), "k0", func(uint64) { isArmed = true })
+	})
+	if running := s.shardOf("k0").running; cause != "in Save" || len(running) > 0 {
+		t.Errorf("after the panic %v, %d requests count as running", cause, len(running))
+	}
 }

@@ -3,4 +3,4 @@
 package buffers
 
 // spoil overwrites a buffer, so that tests notice a use after Put.
-func spoil(b []byte) { copy(b, make([]byte, len(b))) }
+func spoil(b []byte) { copy(b[:cap(b)], make([]byte, cap(b))) }

@@ -241,7 +241,4 @@ func reserveOf(tasks []task) (sum time.Duration) {
 func (s *stop) timeOf(share percent) time.Duration { return share.of(s.timeout) }
 
 // now reads the monotonic clock, so that a step of the wall clock changes no phase.
-func (s *stop) now() membership.Instant {
-	now := s.runtime.Elapsed()
-	return now
-}
+func (s *stop) now() membership.Instant { return s.runtime.Elapsed() }
