@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109200856-925497b9df3b
+	github.com/hearsay-gossip/hearsay v0.0.0-20270109230901-3cd87133e2e9
 	hearsay.invalid/memberlist v0.5.4
 )
 
