@@ -81,8 +81,8 @@ const (
 
 	transportsPart = "\n## Transports\n\n" +
 		"A setting in the section `udp`, `quic` or `tcp` overrides `listen` or `tls` for that transport. UDP ignores `tls`.\n" +
-		"If TCP finds a setting in none of these places, it takes it from `quic`. Failing that, it takes its addresses, `allow` and\n" +
-		"`deny` from `udp`.\n"
+		"For a setting that is not in `tcp`, `listen` or `tls`, TCP uses the value in `quic`. If `quic` has no addresses, `allow` or\n" +
+		"`deny` either, TCP uses those in `udp`.\n"
 
 	agentPart = "\n## Agent\n\n" +
 		"The agent reads this section, and [package `app`](../guides/app.md) reads the settings of the parts that it runs.\n" +
