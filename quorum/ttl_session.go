@@ -78,9 +78,10 @@ func (g *Group) changeWishes(s *longSession, stage longStage) {
 	g.session.isUrgent = true
 }
 
+// lose ends the lease. A session that has given up its lock stays at its stage.
 func (s *longSession) lose() {
 	s.lease.Store(nil)
-	s.stage = stageLost
+	s.stage = max(s.stage, stageLost)
 }
 
 // renewLongSessions sends the renewals of the long sessions to the member target. It runs with each renewal of the

@@ -201,3 +201,15 @@ func TestLockWithALongLeaseIsCounted(t *testing.T) {
 		t.Errorf("%d locks are counted, want %d", got, want)
 	}
 }
+
+// The checker takes a lost session for a holder whose work may go on until its lease ends.
+func TestEndOfALeaseUndoesNoRelease(t *testing.T) {
+	for stage, want := range map[longStage]longStage{
+		stageWaiting: stageLost, stageHolding: stageLost, stageReleasing: stageReleasing, stageReleased: stageReleased,
+	} {
+		s := longSession{stage: stage}
+		if s.lose(); s.stage != want {
+			t.Errorf("stage %d has become %d, want %d", stage, s.stage, want)
+		}
+	}
+}
