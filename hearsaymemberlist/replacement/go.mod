@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270109230901-3cd87133e2e9
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110015630-c071e7f3c78f
 	hearsay.invalid/memberlist v0.5.4
 )
 
