@@ -2,6 +2,7 @@ package pace
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
@@ -65,6 +66,8 @@ type seedLoad struct {
 	openJoins int
 	// countedSince is the beginning of the counting window, which is one probe interval long.
 	countedSince records.Instant
+	// counted has the keys of the last MaxOpenJoins senders that openJoins has counted, so that repeated Joins count once.
+	counted []uint64
 	// lastJoiner is the key of the sender of the last Join.
 	lastJoiner uint64
 	// lastJoinAt is when the last Join arrived, or 0.
@@ -221,12 +224,14 @@ func (p *Pace) NoteJoin(key uint64) (isOverloaded, isNewlyBusy bool) {
 	s := &p.seed
 	if p.now.Sub(s.countedSince) > p.cfg.ProbeInterval { // observers send Joins but never become Up, so the count must expire
 		s.openJoins = 0
+		s.counted = nil
 		s.lastJoiner = 0
 		s.countedSince = p.now
 	}
-	if key != s.lastJoiner {
+	if !slices.Contains(s.counted, key) {
+		s.counted = append(s.counted[max(len(s.counted)+1-MaxOpenJoins, 0):], key)
 		s.openJoins++
-	} else if p.cfg.HasConnections && key != s.lastRepeater {
+	} else if p.cfg.HasConnections && key == s.lastJoiner && key != s.lastRepeater {
 		s.lastRepeater = key
 		p.noteRepeatedJoin()
 	}
