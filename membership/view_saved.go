@@ -3,6 +3,8 @@ package membership
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 )
 
 // Restarted processes that find only each other would take themselves for the whole cluster, while the other members may be
@@ -21,6 +23,8 @@ type Run struct {
 	Outlivers []string
 	// Unmet has the IDs of members from earlier runs that the node has not heard of again, and that may have a quorum.
 	Unmet []string
+	// Bystanders has those of Members whose state has shown that they run no quorum, as long as the node seeks one.
+	Bystanders []string
 }
 
 const (
@@ -42,7 +46,8 @@ type savedMembership struct {
 	// last is the Run of the previous process, without the members that an operator has forgotten since. With a state file that
 	// has only addresses, it is empty.
 	last Run
-	// unmet has those of last.Members and last.Unmet that this process has never had in its table. Only an operator removes others.
+	// unmet has those of last.Members and last.Unmet that this process has never had in its table, except for last.Bystanders. Only an
+	// operator removes others.
 	unmet []string
 	// seeksQuorum is true once this process has run a quorum without belonging to a group.
 	seeksQuorum bool
@@ -68,8 +73,10 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 	last.Members = firstOf(sortedSet(last.Members, nil), maxRunMembers)
 	last.Outlivers = firstOf(sortedSet(last.Outlivers, nil), maxMissed)
 	last.Unmet = firstOf(sortedSet(last.Unmet, nil), maxMissed)
+	last.Bystanders = firstOf(sortedSet(last.Bystanders, nil), maxRunMembers)
 	c.saved.last = last
-	c.saved.unmet = sortedSet(last.Members, last.Unmet)
+	isBystander := func(id string) bool { return slices.Contains(last.Bystanders, id) }
+	c.saved.unmet = slices.DeleteFunc(sortedSet(last.Members, last.Unmet), isBystander)
 	c.saved.next = &last
 	if len(last.Members)+len(last.Outlivers) > 0 {
 		c.saved.beginWait()
@@ -128,7 +135,7 @@ func (s *savedMembership) step() {
 	if s.isWaiting() && s.stage == stageUp && !s.missesMembers() {
 		s.isFound = true
 	}
-	isUpToDate := s.nextView == s.view && s.now < s.reviewAt
+	isUpToDate := s.nextView == s.view && s.now < s.reviewAt && !s.lacksQuorum() // the bystanders change without a new view
 	if s.next == nil || isUpToDate {
 		return
 	}
@@ -136,7 +143,8 @@ func (s *savedMembership) step() {
 	case s.stage == stageLeaving:
 		s.noteOutlivers() // further members may have joined since the leave began
 	case s.stage == stageUp && !s.isWaiting():
-		s.setNext(Run{Members: s.nextMembers(), Unmet: s.nextUnmet()})
+		members := s.nextMembers()
+		s.setNext(Run{Members: members, Unmet: s.nextUnmet(), Bystanders: s.bystandersAmong(members)})
 	default:
 		return
 	}
@@ -147,7 +155,7 @@ func (s *savedMembership) step() {
 // setNext replaces next if run differs.
 func (s *savedMembership) setNext(run Run) {
 	if !slices.Equal(run.Members, s.next.Members) || !slices.Equal(run.Outlivers, s.next.Outlivers) ||
-		!slices.Equal(run.Unmet, s.next.Unmet) {
+		!slices.Equal(run.Unmet, s.next.Unmet) || !slices.Equal(run.Bystanders, s.next.Bystanders) {
 		s.next = &run
 	}
 }
@@ -159,7 +167,9 @@ func (s *savedMembership) noteOutlivers() {
 		return
 	}
 	others := slices.DeleteFunc(s.stayingMembers(), func(id string) bool { return id == s.cfg.ID })
-	s.setNext(Run{s.next.Members, firstOf(sortedSet(others, s.next.Outlivers), maxMissed), s.next.Unmet})
+	run := *s.next
+	run.Outlivers = firstOf(sortedSet(others, run.Outlivers), maxMissed)
+	s.setNext(run)
 }
 
 // stayingMembers returns the sorted IDs of the first maxRunMembers live members that are not leaving.
@@ -197,6 +207,23 @@ func (s *savedMembership) nextUnmet() []string {
 		return nil
 	}
 	return slices.Clone(firstOf(s.unmet, maxMissed))
+}
+
+func (s *savedMembership) lacksQuorum() bool { return s.seeksQuorum && !s.hints.isClusterFound }
+
+// bystandersAmong returns the new Run.Bystanders. The founding of a quorum does not wait for them in this process, so it need not
+// in the next.
+func (s *savedMembership) bystandersAmong(members []string) (ids []string) {
+	if !s.lacksQuorum() {
+		return nil
+	}
+	for _, id := range members {
+		e := s.table.LookupID(id)
+		if id != s.cfg.ID && e != nil && e.HasSeenState() && !unlinked.StoredIn(e.State()).HasQuorum {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // stillCounts reports whether a member that is not among the staying ones remains in Run.Members. One that leaves goes at once, so

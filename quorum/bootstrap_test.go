@@ -72,6 +72,19 @@ func TestNewcomersRememberAbsentMembersThroughCrashes(t *testing.T) {
 	w.wantVoters(5)
 }
 
+func TestFoundingAfterARestartWaitsOnlyForMembersThatRanAQuorum(t *testing.T) {
+	testenv.Slow(t)
+	expect := 5
+	config := func(*sim.Node) Config { return Config{Expect: expect} }
+	w := newWorld(t, setup{nodes: 5, config: config, prepare: func(n *sim.Node) bool { return n.ID() != "n3" }})
+	w.run(10 * time.Second)
+	each(w.Nodes(), (*sim.Node).Crash)
+	expect = 3
+	each(w.Nodes()[:3], (*sim.Node).Start)
+	w.run(time.Minute)
+	w.wantFinding(w.Node("n0"), findingForming, "has not arrived: n4;")
+}
+
 // The assumption about Expect is broken here, so the world must not watch the locks.
 func TestTwoGroupsThatMeetSayHowToEndOne(t *testing.T) {
 	testenv.Slow(t)

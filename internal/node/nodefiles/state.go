@@ -90,10 +90,11 @@ type stateContent struct {
 	Counter uint32 `json:"counter"`
 	// Peers has the addresses at which the node looks for the cluster after a restart.
 	Peers []netip.AddrPort `json:"peers,omitempty"`
-	// Members, Outlivers and Unmet are those of membership.Run.
-	Members   []string `json:"members,omitempty"`
-	Outlivers []string `json:"outlivers,omitempty"`
-	Unmet     []string `json:"unmet,omitempty"`
+	// Members, Outlivers, Unmet and Bystanders are those of membership.Run.
+	Members    []string `json:"members,omitempty"`
+	Outlivers  []string `json:"outlivers,omitempty"`
+	Unmet      []string `json:"unmet,omitempty"`
+	Bystanders []string `json:"bystanders,omitempty"`
 	// Expected is that of nodecore.StateFile.
 	Expected []string `json:"expected,omitempty"`
 	// HasStoredData is that of nodecore.StateFile.
@@ -122,7 +123,8 @@ func (f *State) AtStart() *nodecore.StateFile {
 		dead.Records = nil
 	}
 	return &nodecore.StateFile{
-		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers, Unmet: f.Unmet},
+		Counter: f.Counter, Addresses: f.Peers,
+		Run:      membership.Run{Members: f.Members, Outlivers: f.Outlivers, Unmet: f.Unmet, Bystanders: f.Bystanders},
 		Expected: f.Expected, HasStoredData: f.HasStoredData, HasPublisher: f.HasPublisher,
 		Departures: f.Departures, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
@@ -192,7 +194,8 @@ func (f *State) Keep(running context.Context, log *slog.Logger) {
 		if w := f.wanted.Load(); w != nil {
 			dead := hearsayv1.MembershipDelta{Records: w.Dead}
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
-			latest.Members, latest.Outlivers, latest.Unmet = w.Run.Members, w.Run.Outlivers, w.Run.Unmet
+			latest.Members, latest.Outlivers = w.Run.Members, w.Run.Outlivers
+			latest.Unmet, latest.Bystanders = w.Run.Unmet, w.Run.Bystanders
 			latest.Expected = w.Expected
 			latest.HasStoredData = w.HasStoredData
 			latest.HasPublisher = w.HasPublisher
@@ -200,7 +203,7 @@ func (f *State) Keep(running context.Context, log *slog.Logger) {
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
 			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
-			slices.Equal(latest.Unmet, written.Unmet) &&
+			slices.Equal(latest.Unmet, written.Unmet) && slices.Equal(latest.Bystanders, written.Bystanders) &&
 			latest.HasStoredData == written.HasStoredData && latest.HasPublisher == written.HasPublisher &&
 			slices.Equal(latest.Expected, written.Expected) && bytes.Equal(latest.Departures, written.Departures) {
 			f.failure.Store(nil) // the file has what it should

@@ -126,8 +126,11 @@ func TestStateFileStoresTheRun(t *testing.T) {
 	path, log := filepath.Join(t.TempDir(), "state"), slog.New(slog.DiscardHandler)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
+	a, b := []string{"a"}, []string{"b"}
 	var saved membership.Run
-	for _, next := range []membership.Run{{Members: []string{"a"}}, {Members: []string{"a"}, Unmet: []string{"b"}}, {Outlivers: []string{"c"}}, {}} {
+	for _, next := range []membership.Run{
+		{Members: a}, {Members: a, Unmet: b}, {Members: a, Unmet: b, Bystanders: a}, {Outlivers: b}, {},
+	} {
 		f, err := OpenState(stateConfig(path), log)
 		if err != nil {
 			t.Fatal(err)
