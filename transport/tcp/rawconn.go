@@ -133,6 +133,9 @@ func (c *rawConn) writeBatch() error {
 }
 
 func (c *rawConn) writePatiently(p []byte) (written int, _ error) {
+	if c.tryWrite != nil && len(p) <= recordBytes+recordOverhead { // unlike Write, it lets Go's monitor thread sleep (package sockio)
+		written = c.tryWrite(p)
+	}
 	for written < len(p) {
 		if time.Until(c.writeDeadline) < stallTimeout-deadlineSlack {
 			c.writeDeadline = time.Now().Add(stallTimeout)
