@@ -135,16 +135,22 @@ func (s *savedMembership) step() {
 	if s.isWaiting() && s.stage == stageUp && !s.missesMembers() {
 		s.isFound = true
 	}
-	isUpToDate := s.nextView == s.view && s.now < s.reviewAt && !s.lacksQuorum() // the bystanders change without a new view
-	if s.next == nil || isUpToDate {
+	if s.next != nil {
+		s.reviewMembers()
+		s.reviewBystanders()
+	}
+}
+
+// reviewMembers updates all of next but Run.Bystanders.
+func (s *savedMembership) reviewMembers() {
+	if s.nextView == s.view && s.now < s.reviewAt {
 		return
 	}
 	switch {
 	case s.stage == stageLeaving:
 		s.noteOutlivers() // further members may have joined since the leave began
 	case s.stage == stageUp && !s.isWaiting():
-		members := s.nextMembers()
-		s.setNext(Run{Members: members, Unmet: s.nextUnmet(), Bystanders: s.bystandersAmong(members)})
+		s.setNext(Run{Members: s.nextMembers(), Unmet: s.nextUnmet(), Bystanders: s.next.Bystanders})
 	default:
 		return
 	}
@@ -156,7 +162,7 @@ func (s *savedMembership) step() {
 func (s *savedMembership) setNext(run Run) {
 	if !slices.Equal(run.Members, s.next.Members) || !slices.Equal(run.Outlivers, s.next.Outlivers) ||
 		!slices.Equal(run.Unmet, s.next.Unmet) || !slices.Equal(run.Bystanders, s.next.Bystanders) {
-		s.next = &run
+		s.next = new(run)
 	}
 }
 
@@ -199,31 +205,44 @@ func (s *savedMembership) nextMembers() []string {
 	return firstOf(sortedSet(staying, gone), maxRunMembers)
 }
 
-// nextUnmet returns the new Run.Unmet. Only the founding of a quorum waits for these members, so a node drops them once it has found
-// its quorum, or has had time to start one and has not.
+// mayFound reports whether the next process needs Run.Unmet and Run.Bystanders. Only the founding of a quorum does, so a node drops
+// them once it has found its quorum, or has had time to start one and has not.
+func (s *savedMembership) mayFound() bool {
+	return (s.seeksQuorum || s.now < s.until) && !s.hints.isClusterFound
+}
+
+// nextUnmet returns the new Run.Unmet.
 func (s *savedMembership) nextUnmet() []string {
-	mayFound := s.seeksQuorum || s.now < s.until
-	if !mayFound || s.hints.isClusterFound {
+	if !s.mayFound() {
 		return nil
 	}
 	return slices.Clone(firstOf(s.unmet, maxMissed))
 }
 
-func (s *savedMembership) lacksQuorum() bool { return s.seeksQuorum && !s.hints.isClusterFound }
-
-// bystandersAmong returns the new Run.Bystanders. The founding of a quorum does not wait for them in this process, so it need not
-// in the next.
-func (s *savedMembership) bystandersAmong(members []string) (ids []string) {
-	if !s.lacksQuorum() {
-		return nil
+// reviewBystanders updates Run.Bystanders, also while the rest of the old Run is kept: a bystander can start a quorum at any time.
+func (s *savedMembership) reviewBystanders() {
+	if !s.seeksQuorum && len(s.next.Bystanders) == 0 {
+		return
 	}
-	for _, id := range members {
-		e := s.table.LookupID(id)
-		if id != s.cfg.ID && e != nil && e.HasSeenState() && !unlinked.StoredIn(e.State()).HasQuorum {
-			ids = append(ids, id)
+	run := *s.next
+	run.Bystanders = nil
+	if s.mayFound() {
+		for _, id := range run.Members {
+			if id != s.cfg.ID && s.isBystander(id) {
+				run.Bystanders = append(run.Bystanders, id)
+			}
 		}
 	}
-	return ids
+	s.setNext(run)
+}
+
+// isBystander reports whether the whole state of a member shows no quorum, or did so when an earlier process last saw it.
+func (s *savedMembership) isBystander(id string) bool {
+	e := s.table.LookupID(id)
+	if e == nil {
+		return slices.Contains(s.next.Bystanders, id)
+	}
+	return e.ContiguousVersion() >= e.StateVersion() && !unlinked.StoredIn(e.State()).HasQuorum
 }
 
 // stillCounts reports whether a member that is not among the staying ones remains in Run.Members. One that leaves goes at once, so

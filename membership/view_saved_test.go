@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
+	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // startWithRun starts node i of a cluster with size members, as a driver does whose state file has last.
@@ -107,4 +109,34 @@ func TestRunHasUnmetMembersWhileAQuorumMayBeFounded(t *testing.T) {
 	if !slices.Equal(seeker.Run().Unmet, absent) || finder.Run().Unmet != nil || bystander.Run().Unmet != nil {
 		t.Errorf("only the first should name %v: %+v, %+v, %+v", absent, seeker.Run(), finder.Run(), bystander.Run())
 	}
+}
+
+func TestBystanderThatMayRunAQuorumIsNoLongerSaved(t *testing.T) {
+	c := newCluster(t, 4718)
+	members := []string{c.config(0).ID, c.config(1).ID, c.config(2).ID, c.config(3).ID}
+	n := c.startWithRun(0, 4, Run{Members: members, Outlivers: members[3:], Bystanders: members[1:]}) // it keeps waiting for the last
+	private.Of(n.Coordinator).AwaitUnmet()
+	voter, stranger := c.startWithRun(1, 4, Run{}), c.startWithRun(2, 4, Run{})
+	c.writeBytes(stranger, 10)
+	c.run(lingerPeriods*period, nil)
+	want := func(ids []string) {
+		t.Helper()
+		if got := n.Run().Bystanders; !slices.Equal(got, ids) {
+			t.Fatalf("the bystanders are %v, want %v", got, ids)
+		}
+	}
+	want(members[1:])
+
+	if err := voter.WriteState(c.now, []state.Change{unlinked.StoredGroupChange(1)}); err != nil {
+		t.Fatal(err)
+	}
+	c.run(period, nil)
+	want(members[2:])
+
+	c.crash(stranger)
+	announced := n.table.LookupID(members[2]).Record()
+	announced.StateVersion++
+	c.hearsay(n, voter, announced)
+	c.run(period, nil)
+	want(members[3:])
 }
