@@ -81,12 +81,13 @@ const (
 
 	transportsPart = "\n## Transports\n\n" +
 		"A setting in the section `udp`, `quic` or `tcp` overrides `listen` or `tls` for that transport. UDP ignores `tls`.\n" +
-		"For a setting that is not in `tcp`, `listen` or `tls`, TCP uses the value in `quic`. If `quic` has no addresses, `allow` or\n" +
-		"`deny` either, TCP uses those in `udp`.\n"
+		"If a setting of TCP is still unset after that, TCP takes it from the section `quic`. For an address, `allow` or `deny`, TCP\n" +
+		"finally tries the section `udp`.\n"
 
 	agentPart = "\n## Agent\n\n" +
-		"The agent reads this section, and [package `app`](../guides/app.md) reads the settings of the parts that it runs.\n" +
-		"Other Go programs reject it. A name with `[]` is a field of each entry of a list.\n"
+		"The section `agent` is for the agent, and for programs on [package `app`](../guides/app.md), which read the settings of\n" +
+		"the features that they run. Other Go programs reject a file with this section.\n" +
+		"A name with `[]` is a field of each entry of a list.\n"
 
 	rarePart = "\n## Settings that you should not need\n\n" +
 		"Leave these alone unless a message from hearsay or a page of this manual names one. An *envelope* is one message between two nodes.\n" +
