@@ -46,7 +46,7 @@ func (d directory) index(ctx context.Context, item *sharded.Item[pb.User]) error
 // change edits a user who exists.
 func (d directory) change(ctx context.Context, id string, edit func(*pb.User)) error {
 	return d.users.Modify(ctx, id, func(item *sharded.Item[pb.User]) error {
-		if item.Value.GetEmail() == "" {
+		if item.Value == nil {
 			return sharded.ErrNotFound
 		}
 		edit(item.Value)
@@ -56,7 +56,7 @@ func (d directory) change(ctx context.Context, id string, edit func(*pb.User)) e
 
 func (d directory) add(ctx context.Context, id string, user *pb.User) error {
 	return d.users.Modify(ctx, id, func(item *sharded.Item[pb.User]) error {
-		if item.Value.GetEmail() != "" {
+		if item.Value != nil {
 			return hearsay.WithCode(errors.New("the user exists"), http.StatusConflict)
 		}
 		item.Value = user
@@ -77,9 +77,7 @@ func (d directory) list(_ http.ResponseWriter, r *http.Request, _ *wire.Empty) (
 			return nil, err
 		}
 		page.LastID = item.Key
-		if item.Value.Email != "" {
-			page.Users = append(page.Users, *item.Value)
-		}
+		page.Users = append(page.Users, *item.Value)
 	}
 	return page, nil
 }
@@ -139,6 +137,9 @@ func TestSimulatedEmailHasOneUserAndIsNeverStuck(t *testing.T) {
 		listed = len(page.GetUsers())
 		return errors.Join(failure, err)
 	}))
+	if len(holders) != emails {
+		t.Errorf("the users have %d different emails", len(holders))
+	}
 	for i := range emails {
 		if holders[fmt.Sprint(i)] != 1 {
 			t.Errorf("the email %d has %d users", i, holders[fmt.Sprint(i)])
@@ -166,17 +167,16 @@ func TestSimulatedDirectoryFollowsChanges(t *testing.T) {
 		if err := d.add(ctx, "1", &pb.User{Email: "cy"}); hearsay.CodeOf(err) != http.StatusConflict {
 			t.Errorf("a second user with an ID gives %v", err)
 		}
-		_, createErr := d.users.Create(ctx, "3", &pb.User{}, time.Minute) // as after a crash in add
 		if err := d.change(ctx, "3", func(*pb.User) {}); !errors.Is(err, sharded.ErrNotFound) {
-			t.Errorf("the change of an empty record gives %v", err)
+			t.Errorf("the change of a user who was refused gives %v", err)
 		}
 		if _, err := d.withEmail(ctx, "bob"); !errors.Is(err, sharded.ErrNotFound) {
 			t.Errorf("a former email gives %v", err)
 		}
 		for query, want := range map[string]string{
 			"team=red": `{"users":[{"email":"ada","team":"red"}],"lastId":"1"}`,
-			"after=1":  `{"users":[{"email":"rob","team":"blue"}],"lastId":"3"}`,
-			"after=3":  `{}`,
+			"after=1":  `{"users":[{"email":"rob","team":"blue"}],"lastId":"2"}`,
+			"after=2":  `{}`,
 		} {
 			page := httptest.NewRecorder()
 			app.JSON(d.list).ServeHTTP(page, httptest.NewRequest("GET", "/users?"+query, nil))
@@ -184,7 +184,7 @@ func TestSimulatedDirectoryFollowsChanges(t *testing.T) {
 				t.Errorf("%s gives %s", query, page.Body)
 			}
 		}
-		return errors.Join(err, createErr, d.add(ctx, "3", &pb.User{Email: "bob"}))
+		return errors.Join(err, d.add(ctx, "3", &pb.User{Email: "bob"}))
 	}))
 }
 

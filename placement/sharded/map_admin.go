@@ -175,7 +175,7 @@ func (c *adminCall[T]) relay(ctx context.Context, method, key string, request []
 }
 
 func (c *adminCall[T]) get(ctx context.Context, key []byte) ([]mapsv1.Record, error) {
-	record, err := getRecord(ctx, c.relay, string(key))
+	_, record, err := getStored(ctx, c.relay, string(key))
 	if record == nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -66,7 +67,7 @@ func (m *Map[T]) indexedItems(ctx context.Context, index *Map[wire.Empty], prefi
 		items = append(items, Item[T]{Key: strings.TrimPrefix(entry.Key, prefix)})
 	}
 	failures := m.forEachKey(ctx, getMethod, len(items), func(ctx context.Context, i int) error {
-		record, err := getRecord(ctx, m.call, items[i].Key)
+		_, record, err := getStored(ctx, m.call, items[i].Key)
 		if record != nil {
 			items[i], err = m.itemOf(record)
 		}
@@ -83,28 +84,27 @@ func (m *Map[T]) indexedItems(ctx context.Context, index *Map[wire.Empty], prefi
 // ErrTaken is the error of [Map.Claim] if another key has the text.
 var ErrTaken = errors.New("sharded: the value is taken")
 
-// placeholderTTL is how long a placeholder, the empty value of a new key, stays if its Modify does not finish.
+// placeholderTTL is how long a placeholder stays if its Modify does not finish.
 const placeholderTTL = time.Minute
 
 // Claim keeps a field unique among the values of m. Call it in the function of [Map.Modify], with its item, once that has the new value.
 // field returns the field, as a generated getter such as (*pb.User).GetEmail does. The error is ErrTaken if another key has the same
-// text there. An empty text needs no claim. Every write that sets the field must call Claim.
-//
-// Return the error of Claim from that function. A new key first gets an empty value for up to a minute, and the function then runs
-// again. Readers must take an empty value for a missing key.
+// text there. An empty text needs no claim. Every write that sets the field must call Claim, and its function must return any error.
 //
 // claims is another map, which has for each text the key that has last asked for it. A claim counts only while that key has the text.
 // So a crash blocks nobody, and changing or deleting the value frees the text. Never delete or write a claim yourself.
 func (m *Map[T]) Claim(ctx context.Context, claims *Map[wire.StringValue], field func(*T) string, item *Item[T]) error {
-	if item.isPlaceholder {
-		return errReadAgain // or the new value would keep the placeholder's expiry
+	if item.condition == nil {
+		return errors.New("sharded: call Claim in the function of Modify, with its item")
 	}
 	if item.Value == nil || field(item.Value) == "" {
 		return nil
 	}
 	text := field(item.Value)
-	if item.Version == 0 {
-		return m.reserve(ctx, claims, field, text, item.Key)
+	if *item.condition == 0 {
+		if err := m.reserve(ctx, claims, field, item); err != nil {
+			return err
+		}
 	}
 	// The claim is written even if it stays the same, so that a rival fails who has overruled an earlier attempt of this key.
 	return claims.Modify(ctx, text, func(claim *Item[wire.StringValue]) error {
@@ -117,12 +117,13 @@ func (m *Map[T]) Claim(ctx context.Context, claims *Map[wire.StringValue], field
 	})
 }
 
-// reserve gives a missing key a placeholder, and so a version that overrule can change. It first looks whether the text is taken, so that
-// a refusal seldom leaves one behind.
-func (m *Map[T]) reserve(ctx context.Context, claims *Map[wire.StringValue], field func(*T) string, text, key string) error {
+// reserve gives a missing key a placeholder, and makes its version the condition of Modify's write, so that overrule can stop that write.
+// To all other requests, the key is still missing. reserve first looks whether the text is taken, so that a refusal seldom writes.
+func (m *Map[T]) reserve(ctx context.Context, claims *Map[wire.StringValue], field func(*T) string, item *Item[T]) error {
 	var rival *T
+	text := field(item.Value)
 	claim, err := claims.Get(ctx, text)
-	if err == nil && claim.Value != key {
+	if err == nil && claim.Value != item.Key {
 		rival, err = m.Get(ctx, claim.Value)
 	}
 	if err != nil && err != ErrNotFound {
@@ -131,21 +132,29 @@ func (m *Map[T]) reserve(ctx context.Context, claims *Map[wire.StringValue], fie
 	if rival != nil && field(rival) == text {
 		return takenError(text)
 	}
-	if _, err := m.Create(ctx, key, new(T), placeholderTTL); err != nil {
-		return err
-	}
-	return errReadAgain
+	*item.condition, err = writeIf(ctx, m.call, putIfMethod, item.Key, &shardedv1.MapPut{TTL: int64(placeholderTTL), IsPlaceholder: true})
+	return readAgainAfterConflict(err)
 }
 
 func takenError(text string) error { return fmt.Errorf("%w: %.200q", ErrTaken, text) }
 
-// overrule gives a key a new version, unless it has a text. If its Modify is about to write the text, that write then conflicts, however
+// overrule changes the version of a key, unless it has a text. If its Modify is about to write the text, that write then conflicts, however
 // late it arrives.
 func (m *Map[T]) overrule(ctx context.Context, key string, field func(*T) string, text string) error {
 	return m.Modify(ctx, key, func(rival *Item[T]) error {
-		if rival.Value != nil && field(rival.Value) == text {
+		switch {
+		case rival.Value != nil && field(rival.Value) == text:
 			return takenError(text)
+		case rival.Value == nil && *rival.condition != 0: // it has a placeholder
+			return readAgainAfterConflict(m.DeleteIf(ctx, key, *rival.condition))
 		}
 		return nil
 	})
+}
+
+func readAgainAfterConflict(err error) error {
+	if err == ErrConflict {
+		return errReadAgain
+	}
+	return err
 }

@@ -1,13 +1,17 @@
 package sharded
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -109,20 +113,142 @@ func TestClaimCountsWhileItsKeyHasTheText(t *testing.T) {
 	c.check(errors.Join(set("a", "eve"), set("b", "ada"), c.remove("a"), set("b", "eve")))
 }
 
-func TestNewKeyOutlastsItsPlaceholder(t *testing.T) {
+// abandonAddition leaves a key as the crash of a member does between Claim and the write.
+func (c *mapCluster) abandonAddition(claims *wordMap, key string) {
+	c.t.Helper()
+	crash := errors.New("crash")
+	err := c.modify(key, func(item *Item[word]) error {
+		item.Value = &word{Value: "text of " + key}
+		return cmp.Or(c.words.Claim(c.ctx, claims, (*word).GetValue, item), crash)
+	})
+	if err != crash {
+		c.t.Fatal(err)
+	}
+}
+
+func TestUnfinishedAdditionIsInvisible(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	claims := c.addMap("claims", 2)
-	c.check(errors.Join(c.put("retried", "", placeholderTTL), c.put("without text", "", placeholderTTL))) // as after a crash
-	texts := map[string]string{"new": "ada", "retried": "eve", "without text": ""}
-	for _, key := range slices.Sorted(maps.Keys(texts)) {
-		c.check(c.try(func() error { return c.setUnique(claims, key, texts[key], func() {}) }))
+	feed := c.follow("")
+	c.run(time.Second)
+	c.abandonAddition(claims, "a")
+	c.want("a", absent)
+	if listed, exported := c.keysOf(Keys{}), c.valuesOf(c.export(c.words)); len(listed)+len(exported) > 0 {
+		t.Errorf("the map lists %q, and exports %q", listed, exported)
+	}
+	feed.want(2*placeholderTTL, "complete")
+}
+
+func TestAnyWriteOutlastsAnUnfinishedAddition(t *testing.T) {
+	c := deployMap(t, 3, inMemory)
+	claims := c.addMap("claims", 2)
+	fill := func(item *Item[word]) error {
+		if item.Value != nil || item.Version != 0 || item.TTL != 0 {
+			t.Errorf("the missing key has the item %+v", item)
+		}
+		item.Value = &word{Value: "ada"}
+		return nil
+	}
+	c.onCustom = func(item *Item[word]) (*word, error) { return nil, fill(item) }
+	writes := map[string]func(key string) error{
+		"Claim": func(key string) error {
+			return c.try(func() error { return c.setUnique(claims, key, "ada", func() {}) })
+		},
+		"Modify": func(key string) error { return c.modify(key, fill) },
+		"Update": func(key string) error { return c.update(c.custom, key) },
+		"Create": func(key string) error { _, err := c.create(key, "ada", 0); return err },
+		"PutIf":  func(key string) error { _, err := c.putIf(key, "ada", 0, 0); return err },
+	}
+	for _, key := range slices.Sorted(maps.Keys(writes)) {
+		c.abandonAddition(claims, key)
+		c.check(writes[key](key))
 	}
 	c.run(2 * placeholderTTL)
-	for key, text := range texts {
-		value, err := new(word), error(nil)
-		c.check(c.try(func() error { value, err = c.words.Get(c.ctx, key); return nil }))
-		if err != nil || value.Value != text {
-			t.Errorf("%s has %v, with the error %v", key, value, err)
+	for _, key := range slices.Sorted(maps.Keys(writes)) {
+		c.want(key, "ada")
+	}
+}
+
+func TestClaimKeepsTheExpiryOfAnEmptyValue(t *testing.T) {
+	c := deployMap(t, 3, inMemory)
+	claims := c.addMap("claims", 2)
+	c.check(c.put("a", "", 10*time.Second))
+	c.check(c.try(func() error { return c.setUnique(claims, "a", "ada", func() {}) }))
+	c.want("a", "ada")
+	c.run(20 * time.Second)
+	c.want("a", absent)
+}
+
+func TestClaimRefusesAnItemFromElsewhere(t *testing.T) {
+	c := deployMap(t, 3, inMemory)
+	item := &Item[word]{Key: "a", Value: &word{Value: "ada"}}
+	claims := c.addMap("claims", 2)
+	err := c.try(func() error { return c.words.Claim(c.ctx, claims, (*word).GetValue, item) })
+	if err == nil || !strings.Contains(err.Error(), "function of Modify") {
+		t.Errorf("Claim gives %v", err)
+	}
+}
+
+func TestSlowAdditionsOfOneKeyLetTheFirstWin(t *testing.T) {
+	c := deployMap(t, 3, inMemory)
+	claims := c.addMap("claims", 2)
+	endings := c.burst([]string{"ada", "eve"}, func(text string) error {
+		if text == "eve" {
+			sleep(c.client, 500*time.Millisecond)
+		}
+		return c.setUnique(claims, "a", text, func() { sleep(c.client, time.Second) })
+	})
+	c.finish(endings, 2)
+	if took := endings["ada"].took; took > 1500*time.Millisecond {
+		t.Errorf("the first addition took %v", took)
+	}
+}
+
+// Writers compete for few keys and texts, stall at random, and delete what they have written.
+func TestRivalsNeverShareAText(t *testing.T) {
+	testenv.Slow(t)
+	c := deployMap(t, 3, inMemory)
+	claims, keys := c.addMap("claims", 2), numberedKeys(4)
+	random, written := rand.New(rand.NewPCG(testenv.Seed(1), 0)), 0
+	stall := func() { sleep(c.client, time.Duration(random.IntN(30))*time.Millisecond) }
+	writers := numberedKeys(6)
+	endings := c.burst(writers, func(string) error {
+		for range 150 {
+			key := keys[random.IntN(len(keys))]
+			switch err := c.setUnique(claims, key, []string{"ada", "eve"}[random.IntN(2)], stall); {
+			case errors.Is(err, ErrTaken):
+			case err != nil:
+				return err
+			default:
+				written++
+				c.wantUniqueTexts(keys)
+				stall()
+				if err := c.words.Delete(c.ctx, key); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	for begin := c.Now(); len(endings) < len(writers) && c.Now()-begin < 10*time.Minute; {
+		c.run(time.Second)
+	}
+	c.finish(endings, len(writers))
+	if written < 100 {
+		t.Errorf("only %d writes have succeeded", written)
+	}
+}
+
+// wantUniqueTexts reads the store of each key's leaseholder, all at one instant of the simulation.
+func (c *mapCluster) wantUniqueTexts(keys []string) {
+	owners := map[string]string{}
+	for _, key := range keys {
+		saved, _ := c.services[c.words.Shards().Owner([]byte(key))].store.Save(key)
+		if v, _ := decodeValue(saved); len(v.Message) > 0 {
+			if other, isTaken := owners[string(v.Message)]; isTaken {
+				c.t.Errorf("%v: %s and %s both have %q", c.Now(), other, key, v.Message)
+			}
+			owners[string(v.Message)] = key
 		}
 	}
 }
@@ -139,6 +265,6 @@ func TestClaimStopsALateWrite(t *testing.T) {
 	if err := c.try(func() error { return c.setUnique(claims, "slow", "ada", overtake) }); !errors.Is(err, ErrTaken) {
 		t.Errorf("the late write gives %v", err)
 	}
-	c.want("slow", "")
+	c.want("slow", absent)
 	c.want("quick", "ada")
 }

@@ -15,8 +15,8 @@ import (
 // firstConflictPause limits the random pause after the first conflict. The limit doubles with each further one.
 const firstConflictPause = 2 * time.Millisecond
 
-// errReadAgain is the error of a Claim for a new key. Modify then begins again, and shows a placeholder as a missing value.
-var errReadAgain = errors.New("sharded: Claim belongs in the function of Modify, which must return its error")
+// errReadAgain makes Modify begin again, as after a conflict. It is the error of a Claim whose own write has had one.
+var errReadAgain = errors.New("sharded: the key has changed: the function of Modify must return the error of Claim")
 
 // Modify reads a key, lets a function change the item, and writes the result unless the key has been written meanwhile. In that
 // case it begins again after a random pause, so change can run several times. If conflicts last for Config.Timeout, the error is
@@ -30,27 +30,21 @@ var errReadAgain = errors.New("sharded: Claim belongs in the function of Modify,
 // Modify needs two round trips, and is slow for a key that many write at once. See [Map.PutIf] for the other errors.
 func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[T]) error) error {
 	s := m.s
-	began, hidesPlaceholder := s.node.Now(), false
+	began := s.node.Now()
 	for limit := firstConflictPause; ; limit = min(2*limit, maxRequestRetryInterval) {
-		item, expires, err := m.readItem(ctx, key)
+		item, stored, err := m.readItem(ctx, key)
 		if err != nil {
 			return err
 		}
-		item.isPlaceholder = expires != 0 && m.codec.size(item.Value) == 0
-		if item.isPlaceholder && hidesPlaceholder {
-			item, expires = Item[T]{Key: key, Version: item.Version}, 0
-		}
+		item.condition = new(Version(stored.Version))
 		before := item
 		switch err = change(&item); {
 		case err == nil:
-			err = m.writeBack(ctx, before, item, expires)
-		case !errors.Is(err, errReadAgain):
-			return err // even ErrConflict, which is then about another key
-		case !hidesPlaceholder:
-			hidesPlaceholder = true
-			continue
-		default:
+			err = m.writeBack(ctx, before, item, stored.Expires)
+		case errors.Is(err, errReadAgain):
 			err = ErrConflict
+		default:
+			return err // even ErrConflict, which is then about another key
 		}
 		if err != ErrConflict || s.node.Now().Sub(began) >= s.config.Timeout {
 			return err
@@ -69,7 +63,7 @@ func (m *Map[T]) writeBack(ctx context.Context, before, after Item[T], expires u
 		}
 		return m.DeleteIf(ctx, before.Key, before.Version)
 	}
-	put := shardedv1.MapPut{TTL: int64(after.TTL), IfVersion: uint64(before.Version)}
+	put := shardedv1.MapPut{TTL: int64(after.TTL), IfVersion: uint64(*before.condition)}
 	if after.TTL == before.TTL {
 		put.TTL, put.Expires = 0, expires // the TTL would begin anew, and so grow by the time since the read
 	}

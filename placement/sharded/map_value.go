@@ -57,6 +57,12 @@ func expiryOfValue(saved []byte) uint64 {
 	return v.Expires
 }
 
+// isPlaceholder reports whether a result of Store.Save stands for a missing key (map_index.go).
+func isPlaceholder(saved []byte) bool {
+	v, err := decodeValue(saved)
+	return err == nil && v.IsPlaceholder
+}
+
 // messageTag begins the application's message in a MapValue or MapPut: field 1, with a length.
 const messageTag = 1<<3 | 2
 

@@ -36,38 +36,41 @@ func (m *Map[T]) GetItem(ctx context.Context, key string) (Item[T], error) {
 	return item, err
 }
 
-// readItem returns an item, which has no value if the key does not exist, and its MapValue.Expires.
-func (m *Map[T]) readItem(ctx context.Context, key string) (_ Item[T], expires uint64, _ error) {
-	record, err := getRecord(ctx, m.call, key)
+// readItem returns an item, which has no value if the key does not exist, and what the leaseholder has stored.
+func (m *Map[T]) readItem(ctx context.Context, key string) (Item[T], shardedv1.MapValue, error) {
+	stored, record, err := getStored(ctx, m.call, key)
 	switch {
 	case err != nil:
-		return Item[T]{}, 0, err
+		return Item[T]{}, stored, err
 	case record == nil:
-		return Item[T]{Key: key}, 0, nil
+		return Item[T]{Key: key}, stored, nil
 	case record.Version == 0:
-		return Item[T]{}, 0, errNoVersions(getMethod)
+		return Item[T]{}, stored, errNoVersions(getMethod)
 	}
 	item, err := m.itemOf(record)
 	if err != nil {
-		return item, 0, fmt.Errorf("sharded: %w", err)
+		return item, stored, fmt.Errorf("sharded: %w", err)
 	}
-	return item, record.Expires, nil
+	return item, stored, nil
 }
 
-// withVersion is the request of a get whose response is to have MapValue.Version.
+// withVersion is the request of a get whose response is to have MapValue.Version, even that of a placeholder.
 const withVersion = "v"
 
-// getRecord returns nil for a key that does not exist.
-func getRecord(ctx context.Context, send mapSender, key string) (*shardedv1.MapRecord, error) {
+// getStored returns what the leaseholder has for a key, and the same as a record. The record is nil if the key does not exist.
+func getStored(ctx context.Context, send mapSender, key string) (v shardedv1.MapValue, _ *shardedv1.MapRecord, _ error) {
 	saved, err := send(ctx, getMethod, key, []byte(withVersion))
 	if err != nil || len(saved) == 0 {
-		return nil, err
+		return v, nil, err
 	}
-	v, err := decodeValue(saved)
+	v, err = decodeValue(saved)
 	if err != nil {
-		return nil, fmt.Errorf("sharded: key %.200q: %w", key, err)
+		return v, nil, fmt.Errorf("sharded: key %.200q: %w", key, err)
 	}
-	return &shardedv1.MapRecord{Key: []byte(key), Message: v.Message, Expires: v.Expires, Version: v.Version}, nil
+	if v.IsPlaceholder {
+		return v, nil, nil
+	}
+	return v, &shardedv1.MapRecord{Key: []byte(key), Message: v.Message, Expires: v.Expires, Version: v.Version}, nil
 }
 
 // PutIf is like [Map.Put], but writes only if the key still has a version, or with 0 if it does not exist. It returns the new version.
@@ -121,6 +124,17 @@ func (h mapHandlers) versionOf(key string) uint64 {
 	return sh.Get(key).Tag()
 }
 
+// meetsCondition reports whether a key has the version that a write needs. A placeholder counts as 0 too, except for another placeholder:
+// writers of one new key must share it, or each would undo the other's attempts.
+func (h mapHandlers) meetsCondition(key string, put *shardedv1.MapPut) (bool, error) {
+	isSame := h.versionOf(key) == put.IfVersion
+	if isSame || put.IfVersion != 0 || put.IsPlaceholder {
+		return isSame, nil
+	}
+	saved, err := h.read(key)
+	return saved == nil, err
+}
+
 // onCondition returns a handler that runs another only if the key has the version in its MapPut.
 func (h mapHandlers) onCondition(write func(context.Context, string, []byte) ([]byte, error)) keyHandler {
 	handle := func(ctx context.Context, key string, request []byte) ([]byte, error) {
@@ -129,7 +143,9 @@ func (h mapHandlers) onCondition(write func(context.Context, string, []byte) ([]
 		if err := put.Unmarshal(rest); err != nil {
 			return nil, err
 		}
-		if put.IfVersion != h.versionOf(key) {
+		if isMet, err := h.meetsCondition(key, &put); err != nil {
+			return nil, err
+		} else if !isMet {
 			return (&shardedv1.MapWritten{HasConflict: true}).AppendTo(nil), nil
 		}
 		return write(ctx, key, request)

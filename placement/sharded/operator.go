@@ -159,7 +159,7 @@ func (sh *shard) exportRecord(key string) *replicasv1.Record {
 	e := sh.Get(key)
 	sh.mu.Unlock()
 	saved, err := sh.readValue(key)
-	if err == nil && saved == nil {
+	if err == nil && (saved == nil || sh.s.isMap && isPlaceholder(saved)) {
 		return nil
 	}
 	record := &replicasv1.Record{Key: []byte(key), Value: bytes.Clone(saved), Expires: e.Expires}

@@ -10,7 +10,7 @@ import (
 )
 
 type User struct {
-	// unique, and never empty
+	// unique
 	Email string
 	Team  string
 

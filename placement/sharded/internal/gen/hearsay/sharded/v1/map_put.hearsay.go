@@ -20,6 +20,8 @@ type MapPut struct {
 	TTL int64
 	// In a conditional put or delete: the version that the key must have.
 	IfVersion uint64
+	// As in MapValue.
+	IsPlaceholder bool
 
 	unknown wire.Unknown
 }
@@ -56,6 +58,14 @@ func (m *MapPut) GetIfVersion() uint64 {
 	return 0
 }
 
+// GetIsPlaceholder returns IsPlaceholder, or the zero value if it is absent or m is nil.
+func (m *MapPut) GetIsPlaceholder() bool {
+	if m != nil {
+		return m.IsPlaceholder
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *MapPut) String() string {
 	return wire.Text(m)
@@ -83,6 +93,9 @@ func (m *MapPut) Size() int {
 	}
 	if m.IfVersion != 0 {
 		n += 9
+	}
+	if m.IsPlaceholder {
+		n += 2
 	}
 	return n
 }
@@ -121,6 +134,9 @@ func (m *MapPut) AppendTo(b []byte) []byte {
 	}
 	if v := m.IfVersion; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x21), v)
+	}
+	if m.IsPlaceholder {
+		b = append(b, 0x28, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -205,6 +221,19 @@ func (m *MapPut) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IfVersion = 0
 	}
+	// is_placeholder
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsPlaceholder = v != 0
+	} else {
+		m.IsPlaceholder = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -252,6 +281,13 @@ func (m *MapPut) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IfVersion = v
+		case 0x28:
+			// is_placeholder
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsPlaceholder = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -284,6 +320,9 @@ func (m *MapPut) Equal(o *MapPut) bool {
 	if m.IfVersion != o.IfVersion {
 		return false
 	}
+	if m.IsPlaceholder != o.IsPlaceholder {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -308,6 +347,7 @@ func (m *MapPut) CopyFrom(o *MapPut) {
 	c.Expires = o.Expires
 	c.TTL = o.TTL
 	c.IfVersion = o.IfVersion
+	c.IsPlaceholder = o.IsPlaceholder
 	c.unknown = o.unknown.Clone()
 	*m = c
 }

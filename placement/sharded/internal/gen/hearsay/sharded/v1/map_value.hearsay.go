@@ -19,6 +19,9 @@ type MapValue struct {
 	Expires uint64
 	// The version of the key, in the response to a get that has asked for it. It is never stored.
 	Version uint64
+	// Whether the key counts as missing. Map.Claim stores such a value to give a new key a version. It has no message, and expires.
+	// Release 0.6 takes it for an empty value.
+	IsPlaceholder bool
 
 	unknown wire.Unknown
 }
@@ -47,6 +50,14 @@ func (m *MapValue) GetVersion() uint64 {
 	return 0
 }
 
+// GetIsPlaceholder returns IsPlaceholder, or the zero value if it is absent or m is nil.
+func (m *MapValue) GetIsPlaceholder() bool {
+	if m != nil {
+		return m.IsPlaceholder
+	}
+	return false
+}
+
 // String returns the fields of m that are set, for people. The format may change.
 func (m *MapValue) String() string {
 	return wire.Text(m)
@@ -71,6 +82,9 @@ func (m *MapValue) Size() int {
 	}
 	if m.Version != 0 {
 		n += 9
+	}
+	if m.IsPlaceholder {
+		n += 2
 	}
 	return n
 }
@@ -102,6 +116,9 @@ func (m *MapValue) AppendTo(b []byte) []byte {
 	}
 	if v := m.Version; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x19), v)
+	}
+	if m.IsPlaceholder {
+		b = append(b, 0x20, 1)
 	}
 	if s := m.unknown.Bytes(); len(s) > 0 {
 		b = append(b, s...)
@@ -173,6 +190,19 @@ func (m *MapValue) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Version = 0
 	}
+	// is_placeholder
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsPlaceholder = v != 0
+	} else {
+		m.IsPlaceholder = false
+	}
 	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -213,6 +243,13 @@ func (m *MapValue) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Version = v
+		case 0x20:
+			// is_placeholder
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsPlaceholder = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -242,6 +279,9 @@ func (m *MapValue) Equal(o *MapValue) bool {
 	if m.Version != o.Version {
 		return false
 	}
+	if m.IsPlaceholder != o.IsPlaceholder {
+		return false
+	}
 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
@@ -265,6 +305,7 @@ func (m *MapValue) CopyFrom(o *MapValue) {
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
 	c.Version = o.Version
+	c.IsPlaceholder = o.IsPlaceholder
 	c.unknown = o.unknown.Clone()
 	*m = c
 }
