@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270110043500-713d7007ba1c
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110085529-916d02e2ba50
 	github.com/prometheus/client_golang v1.25.0
 )
 
