@@ -696,11 +696,7 @@ paths:
           description: A finite stream. The schema describes one line. The version comes first, and the total last.
           content:
             application/x-ndjson:
-              schema:
-                oneOf:
-                  - {type: object, required: [hearsay_backup], properties: {hearsay_backup: {type: integer}}}
-                  - $ref: "#/components/schemas/RawEntry"
-                  - {type: object, required: [total_entries], properties: {total_entries: {type: integer}}}
+              schema: {$ref: "#/components/schemas/StateBackupLine"}
               example: {total_entries: 20}
         default: {$ref: "#/components/responses/Error"}
 
@@ -1050,7 +1046,14 @@ paths:
           description: A finite stream, which is the file of the backup. The schema describes one line.
           content:
             application/x-ndjson:
-              schema: {description: "A header, a key, a line of the cluster state, or the checksum."}
+              schema:
+                oneOf:
+                  - $ref: "#/components/schemas/BackupHeader"
+                  - $ref: "#/components/schemas/BackupRecord"
+                  - {type: object, required: [state], properties: {state: {description: The lines of the cluster state begin., const: follows}}}
+                  - $ref: "#/components/schemas/StateBackupLine"
+                  - {type: object, required: [crc32c], properties: {crc32c: {description: The checksum of all earlier lines., type: integer}}}
+                  - {type: object, required: [failure], properties: {failure: {type: string}}}
               example: {map: links, key: docs, encoded: CgUvZG9jcw==}
         default: {$ref: "#/components/responses/Error"}
 
@@ -1874,6 +1877,41 @@ components:
         expires: {description: The time of expiry in RFC 3339. Absent for never., type: string}
         ttl: {$ref: "#/components/schemas/Duration", description: "In a write, in place of expires."}
         version: {description: "In a read, for if_version of a later write. A write ignores it.", type: string}
+    StateBackupLine:
+      oneOf:
+        - {type: object, required: [hearsay_backup], properties: {hearsay_backup: {type: integer}}}
+        - $ref: "#/components/schemas/RawEntry"
+        - {type: object, required: [total_entries], properties: {total_entries: {type: integer}}}
+    BackupHeader:
+      type: object
+      required: [format, version, id, time, maps, has_state]
+      properties:
+        format: {const: hearsay-backup}
+        version: {type: integer}
+        id: {type: string}
+        time: {description: "When the backup began, in RFC 3339.", type: string}
+        maps:
+          type: array
+          items:
+            type: object
+            required: [map, type]
+            properties:
+              map: {type: string}
+              type: {description: The full name of the message of its values., type: string}
+              schema: {description: A FileDescriptorSet. Absent for a well-known type., type: string, contentEncoding: base64}
+        has_state: {description: Whether the cluster state follows the keys., type: boolean}
+        omits: {description: What the backup leaves out., type: string}
+    BackupRecord:
+      type: object
+      required: [map]
+      properties:
+        map: {type: string}
+        key: {type: string}
+        key_base64: {description: "In place of key, if that is not UTF-8.", type: string, contentEncoding: base64}
+        encoded: {description: The value in protobuf. Absent if that is empty., type: string, contentEncoding: base64}
+        expires: {description: The time of expiry in RFC 3339. Absent for never., type: string}
+        amends: {description: This line replaces an earlier one of the key., const: true}
+        removed: {description: The key does not exist., const: true}
     MapPageRequest:
       allOf: [{$ref: "#/components/schemas/MapTarget"}]
       properties:
