@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270110085529-916d02e2ba50
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110095521-c61691be8673
 	google.golang.org/grpc v1.86.0
 )
 
