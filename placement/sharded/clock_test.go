@@ -58,6 +58,7 @@ func (c *mapCluster) wantTimed(prefix, value string) {
 
 func TestRollingRestartWithOneWrongClock(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := deployThreeClocks(t, batched)
 		end := c.Now() + 2*time.Minute
@@ -93,6 +94,7 @@ func TestRollingRestartWithOneWrongClock(t *testing.T) {
 
 func TestClockOfAHolderStepsAndStepsBack(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := deployThreeClocks(t, inMemory)
 		c.putTimed("old", time.Minute)
@@ -116,6 +118,7 @@ func TestClockOfAHolderStepsAndStepsBack(t *testing.T) {
 // Only two of three members run, and one of them has just started with a wrong clock.
 func TestTiedClocks(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := deployThreeClocks(t, plain)
 		c.putTimed("old", 4*time.Minute)
@@ -166,6 +169,7 @@ func TestImportWithAWrongClock(t *testing.T) {
 
 func TestLifetimesAndDeletionsOutlastAWrongClock(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: lifetimeInValue})
 		holder := c.member("", true)
@@ -204,6 +208,7 @@ func TestMembersWithoutTheServiceOutvoteAClock(t *testing.T) {
 
 func TestKeyWithoutANoteGetsItsWholeLifetime(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: lifetimeInValue}, plain)
 		holder := c.member("", true)

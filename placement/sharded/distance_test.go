@@ -47,6 +47,7 @@ func (d *deployment) alwaysInTenures(name string, check func(*tenure) error) {
 
 func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deployFarApart(t, plain)
 	leaver := d.hosts[3]
 	for _, from := range d.hosts[:3] {
@@ -88,6 +89,7 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 
 func TestNewReplicaDoesNotProlongATakeover(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deployFarApart(t, inMemory)
 	firstEpochs := map[*tenure]epoch{}
 	d.alwaysInTenures("one epoch for a takeover", func(r *tenure) error {

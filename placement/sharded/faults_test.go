@@ -104,6 +104,7 @@ func (f *faults) acceptLosses() {
 
 func TestFaultsLoseOnlyCrashedData(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forCopies(t, 1, overlappingFaults)
 }
 
@@ -132,6 +133,7 @@ func overlappingFaults(t *testing.T, seed uint64, copies int) {
 
 func TestSingleFaultsLoseNothingWithTwoCopies(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	sim.Seeds(t, 1, singleFaults)
 }
 

@@ -122,6 +122,7 @@ func auth(next http.Handler) http.Handler { return http.MaxBytesHandler(next, 1<
 
 func TestCartsSurviveRestartsAndAPartition(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		shop := startShop(t, 3, seed)
 		shop.must(shop.add(shop.Node("n0"), "tea"))

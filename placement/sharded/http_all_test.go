@@ -137,6 +137,7 @@ func TestAllRepeatsARequestDuringWhichAShardMoves(t *testing.T) {
 
 func TestAllNeverListsAPartOfTheKeys(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, fault := range map[string]func(c *sim.Cluster, n *sim.Node){
 		"crash": func(_ *sim.Cluster, n *sim.Node) { n.CrashFor(10 * time.Second) },
 		"pause": func(_ *sim.Cluster, n *sim.Node) { n.Pause(10 * time.Second) },

@@ -47,6 +47,7 @@ func randomText(size int) string {
 }
 
 func TestBodiesOfAnySizeAreForwarded(t *testing.T) {
+	t.Parallel()
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1})
 	other := c.member("a", false)
 	sizes := []int{1, fragmentBytes - 200, fragmentBytes, 2 * fragmentBytes, testenv.Size(3*fragmentBytes+1, MaxBytes)}
@@ -62,6 +63,7 @@ func TestBodiesOfAnySizeAreForwarded(t *testing.T) {
 // A link breaks at some moment of a large request and its large response. The status must fit what the leaseholder has done.
 func TestStatusOfABrokenTransferIsTrue(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	body, seen := randomText(2*fragmentBytes), map[int]bool{}
 	for after := time.Millisecond; !seen[http.StatusOK]; after += after/2 + 10*time.Millisecond {
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, link: sim.Link{Latency: 5 * time.Millisecond}})

@@ -166,6 +166,7 @@ func (s *loneSite) grow(restartAt int, isHidden bool) {
 }
 
 func TestLoneMemberGrowsToThree(t *testing.T) {
+	t.Parallel()
 	for _, order := range []struct {
 		restartAt int
 		isHidden  bool

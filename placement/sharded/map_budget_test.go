@@ -53,6 +53,7 @@ func TestWaitingPutsTakeTheirSizeOnceUpToABudget(t *testing.T) {
 
 func TestPutThatGetsNoBudgetHasNoEffect(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, inMemory)
 	for _, n := range c.hosts {
 		n.Pause(1500 * time.Millisecond)

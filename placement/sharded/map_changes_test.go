@@ -120,6 +120,7 @@ func TestFeedHasNoGapInAFailoverOrAfterAnOutage(t *testing.T) {
 
 func TestFeedCarriesTheLargestValuesAndManyChanges(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMapOfShards(t, 3, inMemory, 512)
 	r := c.follow("")
 	r.want(time.Second, "complete")

@@ -207,6 +207,7 @@ func TestSlowAdditionsOfOneKeyLetTheFirstWin(t *testing.T) {
 // Writers compete for few keys and texts, stall at random, and delete what they have written.
 func TestRivalsNeverShareAText(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, inMemory)
 	claims, keys := c.addMap("claims", 2), numberedKeys(4)
 	random, written := rand.New(rand.NewPCG(testenv.Seed(1), 0)), 0

@@ -61,6 +61,7 @@ func TestManyKeysTakeOneCallForEachLeaseholder(t *testing.T) {
 
 func TestNoKeysAndVeryManyKeys(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployWarmMap(t, 3, batched)
 	for _, count := range []int{0, 10 * maxKeysInFlight} {
 		keys := numberedKeys(count)
@@ -112,6 +113,7 @@ func TestErrorOfManyKeysSaysWhetherAnyMayHaveChanged(t *testing.T) {
 
 func TestOutageCostsManyKeysOneTimeout(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c, keys := deployWarmMap(t, 3, inMemory), numberedKeys(4*maxKeysInFlight)
 	forAll(c.hosts, (*sim.Node).Crash)
 	began := c.Now()

@@ -145,6 +145,7 @@ func (s *readCounter) Save(key string) ([]byte, error) {
 
 func TestPageCostsWhatItReturns(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c, reads := deployMap(t, 3, inMemory), 0
 	for _, n := range append(c.running(), c.client) {
 		config := c.configFor(n, "many", 64)

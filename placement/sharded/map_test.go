@@ -27,6 +27,7 @@ func wantErrorText(t *testing.T, err error, part string) {
 
 func TestMapPutsGetsAndDeletes(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, inMemory)
 	other := c.addMap("other", 0)
 	if table := other.Shards().Table(); table.Shards() != 256 || len(table.OwnersOf(0)) != 3 {
@@ -80,6 +81,7 @@ func TestMapRefusesBadInput(t *testing.T) {
 
 func TestMapKeysExpireAlsoAfterARestartOfAll(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, kind := range []storeKind{plain, batched} {
 		c := deployMap(t, 3, kind)
 		begin := c.Now()
@@ -176,6 +178,7 @@ func TestMapUpdateSurvivesAPanicAndKeepsUnknownFields(t *testing.T) {
 
 func TestMapUpdatesAreAtomicAndNoneFailsInARollingRestart(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, batched)
 	counts, running, isOver := make([]int, 4), 8, false
 	for i := range running {

@@ -193,6 +193,7 @@ func TestOldMemberIsNoReplica(t *testing.T) {
 
 func TestNobodyIsTooOldAfterAStopOfAll(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	upgrade := d.makeOld("n2", oldCase{hasAdvert: true})
 	d.hosts[2].Restart()

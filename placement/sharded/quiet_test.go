@@ -15,6 +15,7 @@ import (
 // the member's locks, which are absent without shards: its last token, and how many it holds and has released.
 func TestQuietClusterSendsNothingMore(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
 	l := c.load(20, time.Second)
 	c.run(5 * time.Second)

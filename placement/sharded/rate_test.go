@@ -14,6 +14,7 @@ import (
 // The target is 3,330 changes a second.
 func TestBusyKeyTakesThousandsOfChangesASecond(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	const clients, minRate, part = 100, 3330, 4 // of a second
 	for _, role := range []struct {
 		name  string

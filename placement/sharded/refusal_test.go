@@ -19,6 +19,7 @@ func deployThree(t *testing.T, kind storeKind) (*deployment, []*sim.Node) {
 // All have the same version, and the holder cannot take the data of the others at first.
 func TestReplicasThatAreTornDifferentlyBecomeEqual(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, torn := range [][]string{{"a", "b", "b"}, {"b", "a", "a"}} {
 		d, owners := deployThree(t, plain)
 		forAll(owners, (*sim.Node).Crash)

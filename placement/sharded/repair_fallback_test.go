@@ -40,6 +40,7 @@ func TestTornWriteReplacesAValueThatNoReplicaCanRead(t *testing.T) {
 // Only the leaseholder has the write. After the restart, it holds the shard again, or follows the first owner.
 func TestConfirmedValueReplacesAnUnconfirmedWriteThatIsDamaged(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, holdsAgain := range []bool{true, false} {
 		onDamagedMaps(t, 1, func(c damagedMap) {
 			key, writer := c.keys[0], c.owners[0]
@@ -72,6 +73,7 @@ func (c damagedMap) writeUnconfirmed(key string, holder *sim.Node) {
 
 func TestNoFallbackOnAStaleReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d, owners := deployThree(t, plain)
 	d.stop(owners[2])
 	d.must(http.MethodPut, owners[0], "k0", "new")
@@ -83,6 +85,7 @@ func TestNoFallbackOnAStaleReplica(t *testing.T) {
 
 func TestNoFallbackWhileAFollowerCanReadTheLatestVersion(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d, owners := deployThree(t, plain)
 	forAll(owners, (*sim.Node).Crash)
 	d.disks[owners[0].ID()].store["k0"] = []byte("torn")

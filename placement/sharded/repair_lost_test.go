@@ -38,6 +38,7 @@ func (c damagedMap) replaceDisk(n *sim.Node) *simDisk {
 
 func TestLostValueDoesNotPinItsShard(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 4, func(c damagedMap) {
 		overwritten, deleted, expiring, sound := c.keys[0], c.keys[1], c.keys[2], c.keys[3]
 		c.check(c.put(expiring, "brief", 10*time.Minute))
@@ -71,6 +72,7 @@ func TestLostValueDoesNotPinItsShard(t *testing.T) {
 
 func TestLostValueReplacesAnOlderOne(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key, stale := c.keys[0], c.owners[2]
 		c.stop(stale)
@@ -86,6 +88,7 @@ func TestLostValueReplacesAnOlderOne(t *testing.T) {
 
 func TestMemberThatReturnsRepairsALostValue(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key := c.keys[0]
 		c.damage(key, c.owners...)
@@ -107,6 +110,7 @@ func TestMemberThatReturnsRepairsALostValue(t *testing.T) {
 
 func TestSpareReplicaGivesALostValueBeforeItIsDropped(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := damagedMap{mapCluster: deployMapOfShards(t, 4, batched, 1), keys: []string{"k"}}
 	c.check(c.put("k", "k", 0))
 	for _, id := range c.words.Shards().Table().OwnersOf(0) {
@@ -132,6 +136,7 @@ func TestSpareReplicaGivesALostValueBeforeItIsDropped(t *testing.T) {
 
 func TestValueIsNotLostWhileACurrentReplicaIsAbsent(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key, damaged, emptied, absent := c.keys[0], c.owners[0], c.owners[1], c.owners[2]
 		forAll(c.owners, (*sim.Node).Crash)
@@ -151,6 +156,7 @@ func TestValueIsNotLostWhileACurrentReplicaIsAbsent(t *testing.T) {
 
 func TestValueThatANewStoreRejectsIsNotLost(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, plain)
 	c.check(c.put("k", "k", 0))
 	picky := c.hosts[0]
@@ -166,6 +172,7 @@ func TestValueThatANewStoreRejectsIsNotLost(t *testing.T) {
 
 func TestValueIsNotLostWhileACurrentReplicaReadsItsConfirmedVersion(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key, holder, intact, emptied := c.keys[0], c.owners[0], c.owners[1], c.owners[2]
 		c.writeUnconfirmed(key, holder)
@@ -186,6 +193,7 @@ func TestValueIsNotLostWhileACurrentReplicaReadsItsConfirmedVersion(t *testing.T
 
 func TestValueThatOnlyTheLeaseholderCannotReadIsNotLost(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, batched)
 	c.check(c.put("k", "k", 0))
 	owners := c.words.Shards().Table().OwnersOf(c.words.s.shardOf("k").number)

@@ -110,6 +110,7 @@ func TestRepairDoesNotWaitForAMemberThatHangs(t *testing.T) {
 
 func TestThousandsOfValuesAreRepaired(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 2000, func(c damagedMap) {
 		for i, key := range c.keys {
 			c.damage(key, c.owners[i%3], c.owners[(i+1)%3])
@@ -139,6 +140,7 @@ func TestThousandsOfValuesAreRepaired(t *testing.T) {
 
 func TestEmptyLeaseholderFetchesFromDamagedReplicas(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 6, func(c damagedMap) {
 		forAll(c.owners, (*sim.Node).Crash)
 		delete(c.disks, c.owners[0].ID())
@@ -155,6 +157,7 @@ func TestEmptyLeaseholderFetchesFromDamagedReplicas(t *testing.T) {
 
 func TestRepairTakesOnlyTheRightValueFromAStaleReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 2, func(c damagedMap) {
 		changed, unchanged := c.keys[0], c.keys[1]
 		c.stop(c.owners[2])
@@ -174,6 +177,7 @@ func TestRepairTakesOnlyTheRightValueFromAStaleReplica(t *testing.T) {
 
 func TestValueThatIsDamagedEverywhereFailsAlone(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 4, func(c damagedMap) {
 		overwritten, deleted, expiring, sound := c.keys[0], c.keys[1], c.keys[2], c.keys[3]
 		c.check(c.put(expiring, "brief", 5*time.Second))
@@ -199,6 +203,7 @@ func TestValueThatIsDamagedEverywhereFailsAlone(t *testing.T) {
 
 func TestValueThatWasUnreadableAtTheStartStillExpires(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key := c.keys[0]
 		c.check(c.put(key, key, time.Minute))
@@ -220,6 +225,7 @@ func TestValueThatWasUnreadableAtTheStartStillExpires(t *testing.T) {
 
 func TestValueThatWasUnreadableAtTheStartIsRepairedTwice(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key := c.keys[0]
 		c.stop(c.owners[2])
@@ -248,6 +254,7 @@ func TestValueThatAStoreLosesSilentlyIsRepaired(t *testing.T) {
 
 func TestValueThatIsLostCanBeDeletedBesideStaleReplicas(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for emptied := 1; emptied <= 2; emptied++ {
 		onDamagedMaps(t, 2, func(c damagedMap) {
 			lost, sound := c.keys[0], c.keys[1]
@@ -271,6 +278,7 @@ func TestValueThatIsLostCanBeDeletedBesideStaleReplicas(t *testing.T) {
 // The absent member may have the value, so the emptied one cannot copy the key as lost, and does not join the in-sync set.
 func TestDamagedKeyCanBeMendedWithTooFewReplicas(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for want, mend := range map[string]func(c damagedMap, key string) error{
 		absent: func(c damagedMap, key string) error { return c.remove(key) },
 		"new":  func(c damagedMap, key string) error { return c.put(key, "new", 0) },

@@ -92,6 +92,7 @@ func TestKeyThatCannotBeCopiedFailsAlone(t *testing.T) {
 
 func TestStopReportsAKeyThatCannotBeCopied(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forProblems(t, 1, func(c *cluster, _ func()) {
 		nodes := c.roles("")
 		c.must(http.MethodPut, nodes[0], binaryKey, "x")

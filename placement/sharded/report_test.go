@@ -13,6 +13,7 @@ import (
 
 func TestNobodyAdvisesToGiveUpTheDataOfARunningMember(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, hide := range map[string]func(d *deployment, n *sim.Node){
 		"it does not answer": func(d *deployment, n *sim.Node) {
 			d.Cut(n, d.hosts[0])

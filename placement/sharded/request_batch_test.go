@@ -199,6 +199,7 @@ func TestDeadMemberHoldsUpOnlyTheRequestsThatNeedIt(t *testing.T) {
 
 func TestValuesOfAllSizesTravelSideBySide(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c, keys := deployWarmMap(t, 3, batched), numberedKeys(150)
 	sizes := []int{0, 10, 3000, 20_000, maxBatchedBytes - 100, maxBatchedBytes + 100, 250_000}
 	valueOf := func(key string) string { return key + strings.Repeat("v", sizes[slices.Index(keys, key)%len(sizes)]) }

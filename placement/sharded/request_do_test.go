@@ -41,6 +41,7 @@ type countedRun struct {
 // token may not fall, and the runs must go on after the fault.
 func TestDoConfirmsNoNumberTwice(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	const members, jobs, maxGap = 4, 10, 8 * time.Second
 	for name, fault := range map[string]func(*sim.Node){
 		"leave": (*sim.Node).Leave,

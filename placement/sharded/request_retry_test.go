@@ -72,6 +72,7 @@ func (c *mapCluster) loseResponse(cut time.Duration, disturb func(holder *sim.No
 
 func TestLongerTimeoutAppliesNoUpdateTwice(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	// A holder with the longer timeout gets its requests from members with the shorter one.
 	for name, timeout := range map[string]time.Duration{"caller": 0, "caller and holder": 2 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
@@ -107,6 +108,7 @@ func TestWrongClockForgetsNoRequest(t *testing.T) {
 // The restarted member crashes again, or takes over shards from the one that crashes.
 func TestPutsAreRetriedWhenACrashFollowsARestart(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	const hosts = 3
 	for name, missesWrites := range map[string]bool{"stale": true, "equal": false} {
 		for crashing := range hosts {
@@ -131,6 +133,7 @@ func TestPutsAreRetriedWhenACrashFollowsARestart(t *testing.T) {
 // Each member learns the ID of the update from another one.
 func TestRestartsInTurnApplyNoUpdateTwice(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, batched)
 	c.timeout = 3 * time.Minute
 	c.roll()

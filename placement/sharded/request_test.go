@@ -60,6 +60,7 @@ func TestSmallerSideOfSplitRefusesRequests(t *testing.T) {
 
 func TestLimitOfRequests(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1})
 	s := c.services["n0"]
 	handler := s.Handler(func(*http.Request) string { return "a" }, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

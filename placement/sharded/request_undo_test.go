@@ -104,6 +104,7 @@ func TestReadThatOutlastsTheTimeoutHasNoResult(t *testing.T) {
 
 func TestPanicInDoLeavesTheKeyAsItWasOnDisk(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		holder := d.member("k0", true)
 		var cause any

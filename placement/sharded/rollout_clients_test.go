@@ -60,6 +60,7 @@ func newTiersWith(t *testing.T, voters, copies int, voterDir, hostDir string) ti
 
 func TestServiceInMemoryStartsAgainIfItsVotersStoppedFirst(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, voters := range []int{1, 3} {
 		for _, together := range []int{1, 3, 6} {
 			t.Run(fmt.Sprint(voters, "/", together), func(t *testing.T) {
@@ -87,6 +88,7 @@ func TestServiceInMemoryStartsOnNewHostsAfterAStopOfAll(t *testing.T) {
 
 func TestRestartOfAllVotersDiscardsNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiers(t, 3, 3)
 	r.check(r.stopWithin(promptly, r.voters...))
 	r.Split(r.hosts)
@@ -103,6 +105,7 @@ func TestRestartOfAllVotersDiscardsNothing(t *testing.T) {
 
 func TestCrashOfAllIsNoticedAfterARestartOfTheVoters(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiers(t, 1, 3)
 	r.check(r.stopWithin(promptly, r.voters...))
 	r.voters[0].Start()
@@ -120,6 +123,7 @@ func TestStopWithTheOnlyCopiesWaitsForTheVoters(t *testing.T) {
 }
 
 func TestWholeClusterStopsInAnyOrder(t *testing.T) {
+	t.Parallel()
 	sim.Seeds(t, testenv.Size(2, 16), func(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		voterDir := []string{"data", ""}[seed%2]
@@ -138,6 +142,7 @@ func TestWholeClusterStopsInAnyOrder(t *testing.T) {
 }
 
 func TestReplicasMoveWhileTheVotersAreStopped(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct{ copies, together int }{{1, 1}, {2, 1}, {1, 2}, {2, 2}} {
 		t.Run(fmt.Sprint(row.copies, "/", row.together), func(t *testing.T) {
 			if row.copies+row.together > 2 {
@@ -160,6 +165,7 @@ func TestReplicasMoveWhileTheVotersAreStopped(t *testing.T) {
 
 func TestEmptyShardsAndLargeOnesMoveWhileTheVotersAreStopped(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiers(t, 1, 2)
 	n, large := r.hosts[0], &word{Value: strings.Repeat("x", batchBytes/2)}
 	isKept := func(i int) bool { return r.maps[n].s.shardOf(fmt.Sprint("k", i)).number < 2 }
@@ -188,6 +194,7 @@ func TestEmptyShardsAndLargeOnesMoveWhileTheVotersAreStopped(t *testing.T) {
 // The voters return at any moment of the stop of two hosts, while the third one writes.
 func TestReturnOfTheVotersDuringAnEvacuationLosesNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		r := newTiers(t, 1, 1+random.IntN(2))
@@ -219,6 +226,7 @@ func TestReturnOfTheVotersDuringAnEvacuationLosesNothing(t *testing.T) {
 // The recorded sets name a member that has restarted empty, and not the one that has its replicas.
 func TestEvacuatedReplicasAreAwaited(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiers(t, 1, 1)
 	r.check(r.stopWithin(promptly, r.voters...))
 	r.check(r.stopWithin(promptly, r.hosts[1:]...))
@@ -234,6 +242,7 @@ func TestEvacuatedReplicasAreAwaited(t *testing.T) {
 
 func TestStopFailsIfTheLastReplicaCannotMove(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, fault := range map[string]func(r tiers){
 		"the voters crash": func(r tiers) { forAll(r.voters, (*sim.Node).Crash) },
 		"the others hang": func(r tiers) {
@@ -252,6 +261,7 @@ func TestStopFailsIfTheLastReplicaCannotMove(t *testing.T) {
 // A member that was cut off has missed writes, and the one that stays has none.
 func TestStaleReplicaDoesNotStandInForTheLastOne(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, stays := range []int{0, 2} {
 		r := newTiers(t, 1, 3)
 		stale := r.hosts[2]
@@ -289,6 +299,7 @@ func (r tiers) newHostsOnOldVolumes() (added []*sim.Node) {
 }
 
 func TestServiceInMemoryResumesUnderNewIDsIfItsVotersStoppedFirst(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct{ copies, together int }{{1, 1}, {3, 1}, {1, 3}} {
 		t.Run(fmt.Sprint(row.copies, "/", row.together), func(t *testing.T) {
 			if row.copies+row.together > 2 {
@@ -307,6 +318,7 @@ func TestServiceInMemoryResumesUnderNewIDsIfItsVotersStoppedFirst(t *testing.T) 
 
 func TestCrashAfterTheStopOfTheVotersWaivesNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiersWith(t, 3, 3, "data", "data")
 	r.check(r.stopWithin(promptly, r.voters...))
 	r.check(r.stopWithin(promptly, r.hosts[1:]...))
@@ -316,6 +328,7 @@ func TestCrashAfterTheStopOfTheVotersWaivesNothing(t *testing.T) {
 
 func TestUnusableFileOfDiscardsWaivesNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, change := range map[string]func(string) string{
 		"cut":         func(text string) string { return text[:len(text)/2] },
 		"newer":       func(text string) string { return strings.Replace(text, `"version":1`, `"version":2`, 1) },
@@ -335,6 +348,7 @@ func TestUnusableFileOfDiscardsWaivesNothing(t *testing.T) {
 
 func TestVoterThatStopsLastRemembersTheStopOfAll(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiers(t, 3, 1)
 	r.run(time.Minute) // the voters are no newcomers any more
 	r.check(r.stopWithin(promptly, r.voters[:2]...))
@@ -349,6 +363,7 @@ func TestVoterThatStopsLastRemembersTheStopOfAll(t *testing.T) {
 
 func TestClientsWithDataStayWithTheirSilentGroup(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newTiers(t, 3, 3)
 	founder := r.join("founder")[0]
 	r.run(3 * time.Second)

@@ -56,6 +56,7 @@ func (r *rollout) allReady(nodes ...*sim.Node) {
 }
 
 func TestStopFailsIfItsSuccessorsFallSilent(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(r *rollout, green []*sim.Node){
 		"split":     func(r *rollout, green []*sim.Node) { r.Split(green) },
 		"two crash": func(_ *rollout, green []*sim.Node) { forAll(green[1:], (*sim.Node).Crash) },
@@ -97,6 +98,7 @@ func TestStopFailsIfItsSuccessorsFallSilent(t *testing.T) {
 
 func TestStopWaitsForSuccessorsThatReturn(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	green := r.addReady("p0", "p1", "p2")
 	forAll(green, func(n *sim.Node) { n.Pause(12 * time.Second) })
@@ -116,6 +118,7 @@ func TestStopWaitsForSuccessorsThatReturn(t *testing.T) {
 // The new members have their votes, so only the replicas are at stake.
 func TestStopFailsIfItsSuccessorsCannotStore(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	green := r.addReady("p0", "p1", "p2")
 	for _, n := range green {
@@ -127,6 +130,7 @@ func TestStopFailsIfItsSuccessorsCannotStore(t *testing.T) {
 
 func TestStopSucceedsBesideMembersThatWereDeadBefore(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	green := r.addReady("p0", "p1")
 	forAll(green, (*sim.Node).Crash)
@@ -161,6 +165,7 @@ func TestNewMemberWithAFullDiskIsNotReady(t *testing.T) {
 // The member has seen the quorum work, so an outage during its copy may be short.
 func TestOutageDuringTheCopyMakesNoMemberReady(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, fault := range map[string]func(r *rollout, n *sim.Node){
 		"of the quorum": func(r *rollout, _ *sim.Node) { r.hosts[1].Pause(13 * time.Second); r.hosts[2].Pause(13 * time.Second) },
 		"of its lease":  func(_ *rollout, n *sim.Node) { n.CutOff(13 * time.Second) },
@@ -229,6 +234,7 @@ func TestVoterIsReadyWithoutItsQuorum(t *testing.T) {
 
 func TestRestoredMemberIsReadyWithoutItsQuorum(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	file := func(n *sim.Node) *logfile.Memory {
 		return nodeapi.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
@@ -244,6 +250,7 @@ func TestRestoredMemberIsReadyWithoutItsQuorum(t *testing.T) {
 
 func TestNewMemberThatCannotStoreItsVoteIsNotReady(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	n := r.Add("p0")
 	file := nodeapi.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
@@ -297,6 +304,7 @@ func TestVolumeOfAnUnknownMemberIsKept(t *testing.T) {
 // The link fails when the new members have the list of members, but not their state.
 func TestNewMembersFoundNoQuorumWhileStateIsMissing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	green := []*sim.Node{r.Add("p0"), r.Add("p1"), r.Add("p2")}
 	for _, n := range green {
@@ -324,6 +332,7 @@ func TestNewMembersFoundNoQuorumWhileStateIsMissing(t *testing.T) {
 
 func TestVolumeOfAnotherQuorumIsKeptAfterRestarts(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	green := []*sim.Node{r.Add("p0"), r.Add("p1"), r.Add("p2")}
 	r.Split(green)
@@ -350,6 +359,7 @@ func TestVolumeOfAnotherQuorumIsKeptAfterRestarts(t *testing.T) {
 
 func TestVolumeOfACrashedMemberMayGoAfterRestarts(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 4, batched)
 	r.hosts[3].Crash()
 	r.run(time.Minute)
@@ -361,6 +371,7 @@ func TestVolumeOfACrashedMemberMayGoAfterRestarts(t *testing.T) {
 // Nobody passes on the state of a member that has stopped.
 func TestVolumeIsKeptIfNoSurvivorHasSeenItsState(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	r.delay = time.Hour
 	worker := r.join("worker")[0]
@@ -378,6 +389,7 @@ func TestVolumeIsKeptIfNoSurvivorHasSeenItsState(t *testing.T) {
 
 func TestMapThatNoSurvivorHasStartedKeepsItsVolumes(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, kind := range []storeKind{batched, inMemory} {
 		t.Run(string(kind), func(t *testing.T) {
 			r := newRollout(t, 3, kind)
@@ -397,6 +409,7 @@ func TestMapThatNoSurvivorHasStartedKeepsItsVolumes(t *testing.T) {
 
 func TestMapThatHasMovedToMemoryKeepsItsVolumes(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	r.kind = inMemory
 	green := r.addReady("p0", "p1", "p2")
@@ -421,6 +434,7 @@ func TestNewMapDoesNotHoldUpAReplacement(t *testing.T) {
 
 func TestMemberWithoutPartsKnowsThatTheQuorumIsMissing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	r.delay = time.Hour
 	worker := r.join("worker")[0]
@@ -449,6 +463,7 @@ func TestQuorumReadsTheInSyncSets(t *testing.T) {
 // Stored sets without the field Storage do not say where their replicas are.
 func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	for _, n := range r.hosts {
 		s := r.maps[n].s
@@ -482,6 +497,7 @@ func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 }
 
 func TestMembersAreReadyAfterGrowthOnlyWithTheirVotes(t *testing.T) {
+	t.Parallel()
 	sim.Seeds(t, testenv.Size(2, 10), func(t *testing.T, seed uint64) {
 		r := &rollout{maps: map[*sim.Node]*wordMap{}, config: Config{Placement: placement.Config{Shards: 4, Copies: 1}}}
 		r.deployment = newDeployment(t, batched, setup{})

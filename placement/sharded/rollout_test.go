@@ -152,6 +152,7 @@ func (r *rollout) replaceWith(id string) *sim.Node {
 
 func TestStopWaitsForMembersThatHaveOnlyJoined(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, kind := range []storeKind{inMemory, batched} {
 		for _, delay := range []time.Duration{0, 12 * time.Second} {
 			t.Run(fmt.Sprint(kind, "/", delay), func(t *testing.T) {
@@ -168,6 +169,7 @@ func TestStopWaitsForMembersThatHaveOnlyJoined(t *testing.T) {
 
 func TestStopGivesUpOnANewcomerInTime(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	r.delay = time.Hour
 	r.join("worker")
@@ -195,6 +197,7 @@ func TestStopFailsIfItsSuccessorsAreUnfinished(t *testing.T) {
 // The copy takes longer than the patience with one that makes no progress.
 func TestReadyMemberHasItsReplicas(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, plain)
 	r.loadTime = 3 * time.Second
 	n := r.replaceWith("p0")
@@ -235,6 +238,7 @@ func TestMemberThatCannotTakeTheDataStopsARollout(t *testing.T) {
 
 func TestCopiesChangeInARollingRestart(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 4, batched)
 	for _, r.config.Placement.Copies = range []int{4, 1} {
 		for _, n := range r.hosts {
@@ -251,6 +255,7 @@ func TestCopiesChangeInARollingRestart(t *testing.T) {
 
 func TestServiceInMemoryStartsAgainAfterACleanStop(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, together := range []int{1, 3} {
 		r := newRollout(t, 3, inMemory)
 		n := r.hosts[0]
@@ -280,6 +285,7 @@ func TestMapMovesToDiskAfterACleanStop(t *testing.T) {
 
 func TestStopsInAFastRollingRestartAreQuick(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	for _, n := range slices.Repeat(r.hosts, 6) {
 		r.check(r.stopWithin(timing{}.dismissalLag(), n))
@@ -302,6 +308,7 @@ func (r *rollout) expectWaitAfterCrashOfAll() {
 // A member takes itself for the last one if all others are unhealthy just when it stops. They can go on all the same.
 func TestDataIsAwaitedAgainAfterAMistakenDiscard(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, inMemory)
 	stopping := r.maps[r.hosts[2]].s
 	for _, sh := range stopping.all {

@@ -11,6 +11,7 @@ import (
 // member is one.
 func TestScaleDownToOneMember(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, seedNodes: 1}, plain)
 	last := d.hosts[0]
 

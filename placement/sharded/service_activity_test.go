@@ -43,6 +43,7 @@ func TestIdleMapVisitsNoShards(t *testing.T) {
 // No request touches the shard after the write.
 func TestIdleShardDoesWhatTimeMakesDue(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, batched)
 	const lifetime = 5 * time.Minute
 	c.check(c.put("k", "x", lifetime))

@@ -99,6 +99,7 @@ func TestLastMemberSaysThatItsDataEnds(t *testing.T) {
 
 func TestNoRequestFailsInRollingRestarts(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forCopies(t, 1, restarts(4))
 }
 

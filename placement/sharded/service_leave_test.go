@@ -13,6 +13,7 @@ import (
 
 func TestNoOrderOfAStopLosesAWriteSilently(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for order, wantsError := range map[string]bool{
 		"leave": false, "drain leave": false, "leave close": false, "drain close leave": false, "drain leave close": false,
 		"close leave": true, "close wait drain leave": true, "cut leave": true, "cut wait close leave": true, "hurry": true,

@@ -24,6 +24,7 @@ func (c *cluster) entries() (count int) {
 
 func TestDeletedKeysStayDeletedWhileAMemberIsAway(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forCopies(t, 1, func(t *testing.T, seed uint64, copies int) {
 		const keys = 600
 		c := simulate(t, setup{seed: seed, nodes: 3, copies: copies, shards: 1, configure: func(config *Config) {
@@ -47,6 +48,7 @@ func TestDeletedKeysStayDeletedWhileAMemberIsAway(t *testing.T) {
 
 func TestDeletionsAreForgottenAlsoIfAMemberNeverReturns(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2, shards: 1})
 	nodes := c.roles("")
 	nodes[0].Crash()

@@ -114,6 +114,7 @@ func TestAcceptedLossOverwritesNoReplicaThatReturns(t *testing.T) {
 
 func TestAcceptedLossKeepsAStoreFromBeforeTheQuorum(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	all := disksFromBeforeTheQuorum(t)
 	late := all["n2"]
 	late.store["only here"] = []byte("old")
@@ -130,6 +131,7 @@ func TestAcceptedLossKeepsAStoreFromBeforeTheQuorum(t *testing.T) {
 }
 
 func TestRollingRestartOntoAbandonedStoresKeepsTheirData(t *testing.T) {
+	t.Parallel()
 	for _, row := range []struct {
 		nodes int
 		kind  storeKind
@@ -170,6 +172,7 @@ func TestRollingRestartOntoAbandonedStoresKeepsTheirData(t *testing.T) {
 
 func TestAbandonedStoreHaltsARolloutUntilItIsGivenUp(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	disks := r.startWithoutStores()
 	for _, n := range r.hosts[:2] {
@@ -195,6 +198,7 @@ func TestAbandonedStoreHaltsARolloutUntilItIsGivenUp(t *testing.T) {
 
 func TestAbandonedStoresCountForMoreThanAStaleCopyFromMemory(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	disks := r.startWithoutStores()
 	r.restartWith(r.hosts[0], batched, nil)
@@ -212,6 +216,7 @@ func TestAbandonedStoresCountForMoreThanAStaleCopyFromMemory(t *testing.T) {
 
 func TestRollingMoveToMemoryAndBackNeedsNoOperator(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	disks := maps.Clone(r.disks)
 	for _, kind := range []storeKind{inMemory, batched} {
@@ -226,6 +231,7 @@ func TestRollingMoveToMemoryAndBackNeedsNoOperator(t *testing.T) {
 // The leaseholders have given their first epochs to other members, and the quorum still has the sets of the disks.
 func TestStoresAreKeptIfTheFirstLeaseholderInMemoryCrashes(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	r := newRollout(t, 3, batched)
 	r.check(r.stopWithin(promptly, r.hosts...))
 	disks := maps.Clone(r.disks)

@@ -97,6 +97,7 @@ func TestStoresFromBeforeTheQuorumOpenWhole(t *testing.T) {
 
 func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	all := disksFromBeforeTheQuorum(t)
 	late := all["n2"]
 	delete(all, "n2")
@@ -116,6 +117,7 @@ func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 
 func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	const ofAnotherQuorum = "belongs to the quorum"
 	for problem, foreign := range map[string]*simDisk{
 		ofAnotherQuorum:          deploy(t, setup{seed: testenv.Seed(2), nodes: 3}, plain).disks["n2"].clone(),
@@ -151,6 +153,7 @@ func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
 
 func TestStoresOutliveAllFilesOfTheQuorum(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 4, func(d *deployment) {
 		forAll(d.hosts, (*sim.Node).Crash)
 		d.dir = "other"
@@ -167,6 +170,7 @@ func TestStoresOutliveAllFilesOfTheQuorum(t *testing.T) {
 
 func TestSurvivorServesItsDataAfterARecovery(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		forAll(d.hosts[1:], (*sim.Node).Crash)
 		d.dir, d.disks["n1"], d.disks["n2"] = "other", nil, nil
@@ -290,6 +294,7 @@ func TestEmptyMembersWithAnotherNumberOfShardsBeginNothing(t *testing.T) {
 
 func TestNewMemberWithWrongSettingsDoesNoHarm(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, mistake := range map[string]func(*Config){
 		"shards": func(c *Config) { c.Placement.Shards *= 2 },
 		"copies": func(c *Config) { c.Placement.Copies = 1 },

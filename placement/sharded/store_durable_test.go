@@ -49,6 +49,7 @@ func (all disks) wrap(n *sim.Node, data store) Store {
 
 func TestDurableStoreSurvivesARestartOfAll(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forCopies(t, 2, func(t *testing.T, seed uint64, copies int) {
 		const keys = 100
 		c := simulate(t, setup{seed: seed, nodes: 3, copies: copies, wrap: disks{}.wrap})
@@ -157,6 +158,7 @@ func TestStartRefusesNotesOfAnotherFormat(t *testing.T) {
 
 func TestTimeInWhichNoMemberRunsForgetsNoDeletion(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, wrap: disks{}.wrap})
 	nodes := c.Nodes()[:3]
 	c.must(http.MethodPut, nodes[0], "a", "x")

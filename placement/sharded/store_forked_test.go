@@ -27,6 +27,7 @@ func (r *rollout) backUp(n *sim.Node) (restore func()) {
 // The stale member crashes when the copy is made, so it cannot remind the restored one.
 func TestUnnoticedRestoreOverwritesNoBetterReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, kind := range []storeKind{plain, batched} {
 		for first := range 3 { // each member has other shards, and one leads the quorum
 			t.Run(fmt.Sprint(kind, "/", first), func(t *testing.T) {

@@ -125,6 +125,7 @@ func inMemoryAndOnDisk(t *testing.T, test func(*testing.T, *mixedSite)) {
 
 func TestTwoGroupsKeepTheirDataAndTheRemedyKeepsTheOlder(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	inMemoryAndOnDisk(t, func(t *testing.T, s *mixedSite) {
 		s.write(s.hosts[0], "old")
 		young := s.addFour(nil)
@@ -198,6 +199,7 @@ func TestMessagesOfAnotherIdentityAreRefused(t *testing.T) {
 
 func TestMapOfAnotherTypeStaysOut(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	inMemoryAndOnDisk(t, func(t *testing.T, s *mixedSite) {
 		s.write(s.hosts[0], "old")
 		wrong := s.addFour(programOf[wire.Int64Value])
@@ -225,6 +227,7 @@ func TestOneOfTwoTypesThatStartTogetherGetsTheMap(t *testing.T) {
 
 func TestMapOfAnotherTypeBeginsNothingWhileTheDisksAreAway(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for kind, refusal := range map[storeKind]string{inMemory: "another type", batched: "waits for the data"} {
 		s := newMixedSite(t, batched)
 		s.write(s.hosts[0], "old")

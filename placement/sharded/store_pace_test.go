@@ -52,6 +52,7 @@ func (d *deployment) countStandbys(n *sim.Node) *int {
 
 func TestSlowDiskIsNamedAndLeavesUntilItIsQuick(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, delay := range []time.Duration{slowSync, 3 * time.Second} {
 		c := deployMap(t, 3, batched)
 		slow, w := c.hosts[2], c.startWriter(200*time.Millisecond)
@@ -78,6 +79,7 @@ func TestSlowDiskIsNamedAndLeavesUntilItIsQuick(t *testing.T) {
 
 func TestDiskThatIsSlowOnlyUnderLoadDoesNotFlap(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, batched)
 	slow := c.hosts[2]
 	c.startWriter(time.Second)
@@ -96,6 +98,7 @@ func TestDiskThatIsSlowOnlyUnderLoadDoesNotFlap(t *testing.T) {
 
 func TestEquallySlowDisksKeepServing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, slowCount := range []int{2, 3} {
 		c := deployMap(t, 3, batched)
 		c.startWriter(200 * time.Millisecond)
@@ -132,6 +135,7 @@ func TestOneLongCommitIsNoSlowDisk(t *testing.T) {
 
 func TestMemberOnStandbyReturnsWhenItIsNeeded(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMap(t, 3, batched)
 	slow := c.hosts[2]
 	c.startWriter(200 * time.Millisecond)

@@ -131,6 +131,7 @@ func (d *deployment) expectNoFindings() {
 
 func TestFullMapRefusesOnlyGrowthAndResumes(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, atOnce := range []int{1, 300} {
 		c := deployMapOnVolumes(t, smallVolume, smallVolume, smallVolume)
 		c.check(c.put("kept", "value", 0))
@@ -184,6 +185,7 @@ func TestFindingPrecedesTheRefusalAndOtherFilesCount(t *testing.T) {
 
 func TestSmallVolumeDoesNotStopTheOthersAndReturns(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, members := range []int{3, 5} {
 		c := deployMapOnVolumes(t, append([]int64{smallVolume}, slices.Repeat([]int64{largeVolume}, members-1)...)...)
 		small := c.hosts[0]
@@ -206,6 +208,7 @@ func TestSmallVolumeDoesNotStopTheOthersAndReturns(t *testing.T) {
 // After a start of all, the small member gets the leases of shards whose data it lacks. If the others are full too, it cannot leave.
 func TestStaleLeaseholderLeavesSpaceAndYieldsItsShards(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, others := range []int64{largeVolume, 4 * smallVolume} {
 		c := deployMapOnVolumes(t, smallVolume, others, others)
 		results := c.putBulky(400, 20, 0)
@@ -232,6 +235,7 @@ func TestTwoSmallVolumesOfThreeStopTheGrowth(t *testing.T) {
 
 func TestReplicaThatCatchesUpLeavesSpace(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := deployMapOnVolumes(t, largeVolume, largeVolume, largeVolume)
 	c.check(errors.Join(c.putBulky(200, 20, 0)...))
 	c.giveVolume("new", smallVolume)

@@ -14,6 +14,7 @@ import (
 
 func TestTwoOfThreeServeAfterAPowerCut(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		value := "old"
 		for i, missing := range d.hosts {
@@ -32,6 +33,7 @@ func TestTwoOfThreeServeAfterAPowerCut(t *testing.T) {
 
 func TestRollingRestartMovesNoValues(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, nodes := range []int{3, 6} {
 		onDisks(t, nodes, func(d *deployment) {
 			before := d.loads()
@@ -46,6 +48,7 @@ func TestRollingRestartMovesNoValues(t *testing.T) {
 
 func TestOrderlyStopKeepsAllDisks(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		forAll(d.hosts, d.stop)
 		for id, disk := range d.disks {
@@ -61,6 +64,7 @@ func TestOrderlyStopKeepsAllDisks(t *testing.T) {
 
 func TestReplicasOfAMemberThatStaysAwayAreReplaced(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 4, func(d *deployment) {
 		d.stop(d.hosts[0])
 		d.putAll("new")
@@ -91,6 +95,7 @@ func TestStaleDiskRevivesNoKey(t *testing.T) {
 // The backup is from the same in-sync set, and no other member knows better.
 func TestBackupAndEmptyDiskWaitForACurrentReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		backup := d.disks["n0"].clone()
 		d.putAll("new")
@@ -110,6 +115,7 @@ func TestBackupAndEmptyDiskWaitForACurrentReplica(t *testing.T) {
 
 func TestOperatorGoesOnWithTheLatestBackup(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		backups := map[string]*simDisk{}
 		for _, id := range []string{"n0", "n1"} {
@@ -134,6 +140,7 @@ func TestOperatorGoesOnWithTheLatestBackup(t *testing.T) {
 
 func TestFullDisksCostOnlyTheirReplicas(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		fill := func(id string) {
 			d.disks[id].err = syscall.ENOSPC
@@ -155,6 +162,7 @@ func TestFullDisksCostOnlyTheirReplicas(t *testing.T) {
 
 func TestStoreWithoutFileDescriptorsDoesNotBlameTheDisk(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		d.disks["n2"].err = &fs.PathError{Op: "open", Path: "data", Err: syscall.EMFILE}
 		d.do(http.MethodPut, d.hosts[0], "other", "value")
@@ -165,6 +173,7 @@ func TestStoreWithoutFileDescriptorsDoesNotBlameTheDisk(t *testing.T) {
 
 func TestWritesGoOnWithoutAReplicaBehindABlockedLink(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		roles := d.roles("k0")
 		d.Cut(roles[0], roles[1])
@@ -179,6 +188,7 @@ func TestWritesGoOnWithoutAReplicaBehindABlockedLink(t *testing.T) {
 
 func TestStoreInMemoryReportsOnlyALossOfAllReplicas(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, inMemory)
 	d.roll()
 	for _, n := range d.hosts {

@@ -23,6 +23,7 @@ func delaysReturn(n *sim.Node) bool {
 
 func TestMemberEndsItsDelayWhenTheReplicasNeedIt(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain)
 	n := d.hosts[2]
 	d.flap(n)

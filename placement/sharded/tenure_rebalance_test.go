@@ -27,6 +27,7 @@ func (d *deployment) fewestReplicas(value string) int {
 
 func TestShortCrashMovesNoValues(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 5, func(d *deployment) {
 		before := d.loads()
 		d.hosts[2].CrashFor(15 * time.Second)
@@ -48,6 +49,7 @@ func TestShortCrashMovesNoValues(t *testing.T) {
 
 func TestTwoReplicasRemainWhileACrashedMemberIsAwaited(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, lose := range map[string]func(*deployment, *sim.Node){
 		"drain": (*deployment).stop,
 		"crash": func(d *deployment, n *sim.Node) {
@@ -76,6 +78,7 @@ func TestTwoReplicasRemainWhileACrashedMemberIsAwaited(t *testing.T) {
 
 func TestOnlyReplicaWaitsForNoCrashedMember(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, batched)
 	d.hosts[3].Crash()
 	d.run(20 * time.Second)

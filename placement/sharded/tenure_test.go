@@ -87,6 +87,7 @@ func TestLargeKeyMovesBesideChanges(t *testing.T) {
 // The shard moves after the time of Handover, but its new leaseholder serves only with the data.
 func TestExplicitHandoverLosesNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, isCache := range []bool{false, true} {
 		var delay time.Duration
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, wrap: withDelay(&delay), configure: func(config *Config) {
@@ -176,6 +177,7 @@ func forLosses(t *testing.T, configure func(*Config), test func(c *cluster, owne
 
 func TestBeginningWithoutDataIsReported(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forLosses(t, asCache, func(c *cluster, owners []*sim.Node, other *sim.Node, _ func()) {
 		c.expect(http.MethodGet, other, "a", "", http.StatusNotFound, "")
 		if log := c.log.String(); !slices.Equal(c.begun, []int{0}) || !strings.Contains(log, "without their data") || !strings.Contains(log, "shards=0") {
@@ -236,6 +238,7 @@ func TestLeaseholderInMemoryConfirmsNothingAloneWhileItsFollowersRun(t *testing.
 
 func TestWaitForMissingDataEndsWithTheDataOrTheCommand(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	forLosses(t, nil, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {
 		c.run(10 * time.Minute)
 		const command = "If the service is only a cache, set Config.Cache. To continue without the data, run: hearsay replicas accept-loss ''"
@@ -289,6 +292,7 @@ func TestStaleCopyIsNotTakenForComplete(t *testing.T) {
 // Single faults with enough copies, and faults after which no other member has held the shard, raise no alarm.
 func TestNoAlarmWithoutALoss(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		c := simulate(t, setup{seed: seed, nodes: 4, copies: 2, link: wideLink})
 		c.each(http.MethodPut, c.Nodes()[0], 50, "v")
@@ -311,6 +315,7 @@ func TestNoAlarmWithoutALoss(t *testing.T) {
 // A member that is no owner crashes while the owners have a lapse.
 func TestNoAlarmIfNobodyCanHaveServedTheShard(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for copies, paused := range map[int]int{1: 1, 2: 6} {
 		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 5, copies: copies})
 		nodes := c.roles("a")
@@ -380,6 +385,7 @@ func TestRepeatedPutDoesNotOverwriteALaterChange(t *testing.T) {
 // A change after a crash waits for the detection, but not for the 100 s that the new copy takes.
 func TestChangesDoNotWaitForANewCopy(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	var delay time.Duration
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2, shards: 1, wrap: withDelay(&delay)})
 	nodes := c.roles("a")

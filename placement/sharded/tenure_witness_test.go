@@ -69,6 +69,7 @@ func (d *deployment) startWithoutService(n *sim.Node, stage inside.Stage) (open 
 
 func TestRecentBackupsWaitForARunningReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	losses := map[string]func(*deployment){
 		"two backups": func(d *deployment) { d.rollBack(d.hosts[:2]...) },
 		"backup and empty disk": func(d *deployment) {
@@ -108,6 +109,7 @@ func TestRecentBackupsWaitForARunningReplica(t *testing.T) {
 
 func TestReplicaThatRespondsAfterTheFirstOfferIsMerged(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, batched)
 	d.rollBack(d.hosts[:2]...)
 	for _, n := range d.hosts[:2] {
@@ -127,6 +129,7 @@ func TestReplicaThatRespondsAfterTheFirstOfferIsMerged(t *testing.T) {
 
 func TestBackupOfAnyAgeRevivesNoKey(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, age := range []time.Duration{0, 5 * time.Minute} {
 		onDisks(t, 3, func(d *deployment) {
 			backup := d.disks["n0"].clone()
@@ -146,6 +149,7 @@ func TestBackupOfAnyAgeRevivesNoKey(t *testing.T) {
 
 func TestWitnessWaitsForNoOtherReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	onDisks(t, 3, func(d *deployment) {
 		backup := d.disks["n1"].clone()
 		d.putAll("new")
@@ -160,6 +164,7 @@ func TestWitnessWaitsForNoOtherReplica(t *testing.T) {
 
 func TestWaitForARunningReplicaEnds(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, fail := range map[string]func(*deployment){
 		"no service": func(d *deployment) {
 			d.startWithoutService(d.hosts[2], inside.Silent)

@@ -24,6 +24,7 @@ func (d largeDisk) Keys() ([]string, error) {
 
 func TestEmptyMemberWaitsForThoseThatReadTheirDisks(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, test := range []struct {
 		beforeStart, inStart time.Duration
 		empty                string
@@ -103,6 +104,7 @@ func TestNewServiceBeginsAmongMembersThatComeAndGo(t *testing.T) {
 
 func TestRestartOfTheSeedsLosesNoWrite(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, test := range []struct {
 		nodes, seeds int
 		dir          string
