@@ -136,6 +136,10 @@ func TestUnfinishedAdditionIsInvisible(t *testing.T) {
 	if listed, exported := c.keysOf(Keys{}), c.valuesOf(c.export(c.words)); len(listed)+len(exported) > 0 {
 		t.Errorf("the map lists %q, and exports %q", listed, exported)
 	}
+	sh := c.services[c.hosts[0].ID()].shardOf("a")
+	if saved, _ := sh.readValue("a"); saved == nil || sh.exportRecord("a") != nil {
+		t.Errorf("a replica stores %q, and exports %v", saved, sh.exportRecord("a"))
+	}
 	feed.want(2*placeholderTTL, "complete")
 }
 
