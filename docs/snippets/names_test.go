@@ -24,20 +24,24 @@ import (
 // directory has users by their IDs.
 type directory struct {
 	users  *sharded.Map[pb.User]
-	teams  *sharded.Map[wire.Empty]       // the index: a key TEAM/ID for each user
-	emails *sharded.Map[wire.StringValue] // the claims: the ID that has last asked for each email
+	teams  *sharded.Map[wire.Empty] // the index: a key TEAM/ID for each user
+	emails *sharded.Unique[pb.User]
 }
 
 func openDirectory(a *app.App) (directory, error) {
 	users, usersErr := app.Map(a, pb.UserMap)
 	teams, teamsErr := app.Map(a, sharded.Declare[wire.Empty]("teams"))
-	emails, emailsErr := app.Map(a, sharded.Declare[wire.StringValue]("emails"))
-	return directory{users, teams, emails}, errors.Join(usersErr, teamsErr, emailsErr)
+	claims, claimsErr := app.Map(a, sharded.Declare[wire.StringValue]("emails"))
+	if err := errors.Join(usersErr, teamsErr, claimsErr); err != nil {
+		return directory{}, err
+	}
+	emails, err := sharded.NewUnique(users, claims, (*pb.User).GetEmail)
+	return directory{users, teams, emails}, err
 }
 
 // index claims the email of a user, and adds the user to the index. It runs before Modify writes the item.
 func (d directory) index(ctx context.Context, item *sharded.Item[pb.User]) error {
-	if err := d.users.Claim(ctx, d.emails, (*pb.User).GetEmail, item); err != nil {
+	if err := d.emails.Claim(ctx, item); err != nil {
 		return err
 	}
 	return d.teams.Put(ctx, item.Value.Team+"/"+item.Key, &wire.Empty{}, 0)
@@ -82,18 +86,6 @@ func (d directory) list(_ http.ResponseWriter, r *http.Request, _ *wire.Empty) (
 	return page, nil
 }
 
-func (d directory) withEmail(ctx context.Context, email string) (*pb.User, error) {
-	id, err := d.emails.Get(ctx, email)
-	if err != nil {
-		return nil, err
-	}
-	user, err := d.users.Get(ctx, id.Value)
-	if err == nil && user.Email != email {
-		return nil, sharded.ErrNotFound
-	}
-	return user, err
-}
-
 // startDirectories starts a cluster, and returns the directory of each member.
 func startDirectories(t *testing.T) (*site, map[*sim.Node]directory) {
 	directories := map[*sim.Node]directory{}
@@ -126,7 +118,7 @@ func TestSimulatedEmailHasOneUserAndIsNeverStuck(t *testing.T) {
 			if err := d.add(ctx, fmt.Sprint("late-", i), user(i)); !errors.Is(err, sharded.ErrTaken) {
 				failure = errors.Join(failure, err)
 			}
-			_, err := d.withEmail(ctx, fmt.Sprint(i))
+			_, err := d.emails.Get(ctx, fmt.Sprint(i))
 			failure = errors.Join(failure, err)
 		}
 		for item, err := range d.users.All(ctx) {
@@ -170,7 +162,7 @@ func TestSimulatedDirectoryFollowsChanges(t *testing.T) {
 		if err := d.change(ctx, "3", func(*pb.User) {}); !errors.Is(err, sharded.ErrNotFound) {
 			t.Errorf("the change of a user who was refused gives %v", err)
 		}
-		if _, err := d.withEmail(ctx, "bob"); !errors.Is(err, sharded.ErrNotFound) {
+		if _, err := d.emails.Get(ctx, "bob"); !errors.Is(err, sharded.ErrNotFound) {
 			t.Errorf("a former email gives %v", err)
 		}
 		for query, want := range map[string]string{

@@ -31,12 +31,13 @@ var errReadAgain = errors.New("sharded: the key has changed: the function of Mod
 func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[T]) error) error {
 	s := m.s
 	began := s.node.Now()
+	var lost time.Duration
 	for limit := firstConflictPause; ; limit = min(2*limit, maxRequestRetryInterval) {
 		item, stored, err := m.readItem(ctx, key)
 		if err != nil {
 			return err
 		}
-		item.condition = new(Version(stored.Version))
+		item.condition, item.lost = new(Version(stored.Version)), lost
 		before := item
 		switch err = change(&item); {
 		case err == nil:
@@ -46,7 +47,8 @@ func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[
 		default:
 			return err // even ErrConflict, which is then about another key
 		}
-		if err != ErrConflict || s.node.Now().Sub(began) >= s.config.Timeout {
+		lost = s.node.Now().Sub(began)
+		if err != ErrConflict || lost >= s.config.Timeout {
 			return err
 		}
 		if err := s.pause(ctx, time.Duration(s.runtime.Rand().Int64N(int64(limit))), nil); err != nil {

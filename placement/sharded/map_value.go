@@ -57,7 +57,7 @@ func expiryOfValue(saved []byte) uint64 {
 	return v.Expires
 }
 
-// isPlaceholder reports whether a result of Store.Save stands for a missing key (map_index.go).
+// isPlaceholder reports whether a result of Store.Save stands for a missing key (map_unique.go).
 func isPlaceholder(saved []byte) bool {
 	v, err := decodeValue(saved)
 	return err == nil && v.IsPlaceholder

@@ -19,7 +19,7 @@ type MapValue struct {
 	Expires uint64
 	// The version of the key, in the response to a get that has asked for it. It is never stored.
 	Version uint64
-	// Whether the key counts as missing. Map.Claim stores such a value to give a new key a version. It has no message, and expires.
+	// Whether the key counts as missing. Unique.Claim stores such a value to give a new key a version. It has no message, and expires.
 	// Release 0.6 takes it for an empty value.
 	IsPlaceholder bool
 
