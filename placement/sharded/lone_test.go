@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (s *loneSite) startMember(n *sim.Node) (err error) {
 	if err != nil {
 		return err
 	}
-	config := Config{Placement: placement.Config{Shards: s.shards, Copies: s.candidates}}
+	config := Config{Placement: placement.Config{Shards: s.shards, Copies: cmp.Or(s.copies, s.candidates)}}
 	_, data, err := s.prepare(n, &config)
 	if err != nil {
 		return err
@@ -185,16 +186,34 @@ func TestLoneMemberGrowsToThree(t *testing.T) {
 func TestLoneMemberJoinsMembersThatHaveStartedWithoutIt(t *testing.T) {
 	s := startLone(t, testenv.Seed(1), 8)
 	s.fill()
+	s.joinLate("n1", "n2")
+	s.loseFirst(false)
+	s.wantCounter("early")
+}
+
+// The first member does not own the only shard, so it waits neither for a replica nor for a shard to serve.
+func TestLoneMemberPassesOnAShardThatItDoesNotOwn(t *testing.T) {
+	s := startLone(t, testenv.Seed(1), 1)
+	s.fill()
+	s.copies = 2
+	s.joinLate("n2", "n3")
+	s.until(s.areAllReady)
+	if owners := s.maps[s.first.ID()].Shards().Table().OwnersOf(0); slices.Contains(owners, s.first.ID()) {
+		t.Fatalf("the owners are %q", owners)
+	}
+	s.loseFirst(false)
+}
+
+// joinLate stops the first member, and starts it again when two new ones are ready, and have added to the counter "early".
+func (s *loneSite) joinLate(second, third string) {
 	s.stop(s.first)
 	s.candidates = 3
-	s.hosts = append(s.hosts, s.Add("n1"), s.Add("n2"))
+	s.hosts = append(s.hosts, s.Add(second), s.Add(third))
 	private.Of(s.Cluster).SetSeedNodes([]int{0, 1, 2})
 	s.until(func() bool { return hearsay.Ready(s.hosts[1]) == nil && hearsay.Ready(s.hosts[2]) == nil })
 	s.check(s.stateOf(s.hosts[2]).Counters.Add("early", 1))
 	s.run(time.Second)
 	s.first.Start()
-	s.loseFirst(false)
-	s.wantCounter("early")
 }
 
 func (s *loneSite) fill() {
