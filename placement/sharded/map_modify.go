@@ -18,6 +18,16 @@ const firstConflictPause = 2 * time.Millisecond
 // errReadAgain makes Modify begin again, as after a conflict. It is the error of a Claim whose own write has had one.
 var errReadAgain = errors.New("sharded: the key has changed: the function of Modify must return the error of Claim")
 
+// attempt is what one run of Modify's function shares with [Unique.Claim].
+type attempt[T any] struct {
+	// condition is the version that the write needs. It differs from Item.Version if the key has a placeholder.
+	condition Version
+	// lost is the time that earlier attempts have taken.
+	lost time.Duration
+	// claims has the text that was claimed for each unique field.
+	claims map[*Unique[T]]string
+}
+
 // Modify reads a key, lets a function change the item, and writes the result unless the key has been written meanwhile. In that
 // case it begins again after a random pause, so change can run several times. If conflicts last for Config.Timeout, the error is
 // ErrConflict.
@@ -37,7 +47,7 @@ func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[
 		if err != nil {
 			return err
 		}
-		item.condition, item.lost = new(Version(stored.Version)), lost
+		item.attempt = &attempt[T]{condition: Version(stored.Version), lost: lost}
 		before := item
 		switch err = change(&item); {
 		case err == nil:
@@ -65,7 +75,12 @@ func (m *Map[T]) writeBack(ctx context.Context, before, after Item[T], expires u
 		}
 		return m.DeleteIf(ctx, before.Key, before.Version)
 	}
-	put := shardedv1.MapPut{TTL: int64(after.TTL), IfVersion: uint64(*before.condition)}
+	for unique, text := range before.attempt.claims {
+		if unique.field(after.Value) != text {
+			return errors.New("sharded: a unique field has changed after Claim: call Claim once the field has its new value")
+		}
+	}
+	put := shardedv1.MapPut{TTL: int64(after.TTL), IfVersion: uint64(before.attempt.condition)}
 	if after.TTL == before.TTL {
 		put.TTL, put.Expires = 0, expires // the TTL would begin anew, and so grow by the time since the read
 	}

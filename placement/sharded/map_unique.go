@@ -60,16 +60,24 @@ func (u *Unique[T]) Get(ctx context.Context, text string) (Item[T], error) {
 // Claim asks for the text in an item's field. Call it in the function of [Map.Modify], with its item, once that has the new value. The
 // error is ErrTaken if another key has the same text. An empty text needs no claim.
 //
-// Every write that sets the field must call Claim, and its function must return any error.
+// Every write that sets the field must call Claim, and its function must return any error. Modify fails if the field changes afterwards.
+// Claim several fields always in the same order, or rivals can wait for each other until they fail with ErrConflict.
 func (u *Unique[T]) Claim(ctx context.Context, item *Item[T]) error {
-	if item.condition == nil {
+	if item.attempt == nil {
 		return errors.New("sharded: call Claim in the function of Modify, with its item")
 	}
-	if item.Value == nil || u.field(item.Value) == "" {
+	var text string
+	if item.Value != nil {
+		text = u.field(item.Value)
+	}
+	if item.attempt.claims == nil {
+		item.attempt.claims = map[*Unique[T]]string{}
+	}
+	item.attempt.claims[u] = text
+	if text == "" {
 		return nil
 	}
-	text := u.field(item.Value)
-	if *item.condition == 0 {
+	if item.attempt.condition == 0 {
 		if err := u.reserve(ctx, item, text); err != nil {
 			return err
 		}
@@ -81,7 +89,7 @@ func (u *Unique[T]) Claim(ctx context.Context, item *Item[T]) error {
 		if previous == nil || previous.Value == item.Key {
 			return nil
 		}
-		if err := u.letFinish(ctx, item.Key, claim, item.lost+claim.lost); err != nil {
+		if err := u.letFinish(ctx, item.Key, claim, item.attempt.lost+claim.attempt.lost); err != nil {
 			return err
 		}
 		return u.overrule(ctx, previous.Value, text)
@@ -118,7 +126,7 @@ func (u *Unique[T]) reserve(ctx context.Context, item *Item[T], text string) err
 		return err
 	}
 	placeholder := &shardedv1.MapPut{TTL: int64(placeholderTTL), IsPlaceholder: true}
-	*item.condition, err = writeIf(ctx, u.values.call, putIfMethod, item.Key, placeholder)
+	item.attempt.condition, err = writeIf(ctx, u.values.call, putIfMethod, item.Key, placeholder)
 	return readAgainAfterConflict(err)
 }
 
@@ -143,8 +151,8 @@ func (u *Unique[T]) overrule(ctx context.Context, key, text string) error {
 		switch {
 		case rival.Value != nil && u.field(rival.Value) == text:
 			return takenError(text)
-		case rival.Value == nil && *rival.condition != 0: // it has a placeholder
-			return readAgainAfterConflict(u.values.DeleteIf(ctx, key, *rival.condition))
+		case rival.Value == nil && rival.attempt.condition != 0: // it has a placeholder
+			return readAgainAfterConflict(u.values.DeleteIf(ctx, key, rival.attempt.condition))
 		}
 		return nil
 	})

@@ -132,6 +132,23 @@ func TestClaimRefusesAnItemFromElsewhere(t *testing.T) {
 	}
 }
 
+func TestModifyRefusesAFieldThatChangesAfterItsClaim(t *testing.T) {
+	c := deployMap(t, 3, inMemory)
+	unique := c.addUnique()
+	for _, claimed := range []*word{{Value: "Ada"}, {}, nil} {
+		err := c.modify("a", func(item *Item[word]) error {
+			item.Value = claimed
+			err := unique.Claim(c.ctx, item)
+			item.Value = &word{Value: "ada"}
+			return err
+		})
+		if err == nil || !strings.Contains(err.Error(), "changed after Claim") {
+			t.Errorf("after a claim of %v, the write gives %v", claimed, err)
+		}
+		c.want("a", absent)
+	}
+}
+
 func TestSlowAdditionsOfOneKeyLetTheFirstWin(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	unique := c.addUnique()
