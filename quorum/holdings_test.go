@@ -58,8 +58,17 @@ func (w *world) lockCost() (sent, allocated uint64) {
 	return (sent - sentBefore) / cycles, (allocated - allocatedBefore) / cycles
 }
 
+// countWishes returns the number of names that the processes would ask a new leader for.
+func (w *world) countWishes() (count int) {
+	for _, p := range w.running() {
+		count += len(p.holdings.wants)
+	}
+	return count
+}
+
 func TestLockCostIgnoresOtherNames(t *testing.T) {
 	testenv.Slow(t)
+	const names = 300
 	for _, c := range []struct {
 		name       string
 		contenders int
@@ -67,7 +76,8 @@ func TestLockCostIgnoresOtherNames(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := readyWorld(t, setup{nodes: 3, seed: testenv.Seed(1)})
 			sentAlone, allocatedAlone := w.lockCost()
-			w.holdNames(300, c.contenders)
+			wishesAlone := w.countWishes()
+			w.holdNames(names, c.contenders)
 			sent, allocated := w.lockCost()
 			t.Logf("bytes alone and beside the names: %d and %d sent, %d and %d allocated", sentAlone, sent, allocatedAlone, allocated)
 			if sent > sentAlone*3/2 || allocated > allocatedAlone*3/2 {
@@ -77,6 +87,9 @@ func TestLockCostIgnoresOtherNames(t *testing.T) {
 				if count := len(p.waits.active); count > 0 {
 					t.Errorf("each input of %v evaluates %d waits", p.node, count)
 				}
+			}
+			if wishes, waiters := w.countWishes()-wishesAlone, names*(c.contenders-1); wishes != waiters {
+				t.Errorf("a new leader would get %d wishes for %d waiters", wishes, waiters)
 			}
 		})
 	}
