@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270110095521-c61691be8673
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110133046-e6265bcb152f
 )
 
 require (

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270110095521-c61691be8673
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110133046-e6265bcb152f
 	hearsay.invalid/memberlist v0.5.4
 )
 
