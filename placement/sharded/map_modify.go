@@ -20,11 +20,12 @@ var errReadAgain = errors.New("sharded: the key has changed: the function of Mod
 
 // attempt is what one run of Modify's function shares with [Unique.Claim].
 type attempt[T any] struct {
+	of *Map[T]
 	// condition is the version that the write needs. It differs from Item.Version if the key has a placeholder.
 	condition Version
 	// lost is the time that earlier attempts have taken.
 	lost time.Duration
-	// claims has the text that was claimed for each unique field.
+	// claims has the text that Claim has granted for each unique field, or "" after a refusal.
 	claims map[*Unique[T]]string
 }
 
@@ -47,7 +48,7 @@ func (m *Map[T]) Modify(ctx context.Context, key string, change func(item *Item[
 		if err != nil {
 			return err
 		}
-		item.attempt = &attempt[T]{condition: Version(stored.Version), lost: lost}
+		item.attempt = &attempt[T]{of: m, condition: Version(stored.Version), lost: lost}
 		before := item
 		switch err = change(&item); {
 		case err == nil:
@@ -77,7 +78,7 @@ func (m *Map[T]) writeBack(ctx context.Context, before, after Item[T], expires u
 	}
 	for unique, text := range before.attempt.claims {
 		if unique.field(after.Value) != text {
-			return errors.New("sharded: a unique field has changed after Claim: call Claim once the field has its new value")
+			return errors.New("sharded: a unique field has an unclaimed text: call Claim once it has its new value, and return any error")
 		}
 	}
 	put := shardedv1.MapPut{TTL: int64(after.TTL), IfVersion: uint64(before.attempt.condition)}

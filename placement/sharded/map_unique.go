@@ -61,22 +61,28 @@ func (u *Unique[T]) Get(ctx context.Context, text string) (Item[T], error) {
 // error is ErrTaken if another key has the same text. An empty text needs no claim.
 //
 // Every write that sets the field must call Claim, and its function must return any error. Modify fails if the field changes afterwards.
-// Claim several fields always in the same order, or rivals can wait for each other until they fail with ErrConflict.
+// Claim several fields one after the other, and always in the same order, or rivals can wait for each other until they fail with
+// ErrConflict. They also fail so if new rivals keep arriving faster than a Modify finishes.
 func (u *Unique[T]) Claim(ctx context.Context, item *Item[T]) error {
-	if item.attempt == nil {
-		return errors.New("sharded: call Claim in the function of Modify, with its item")
-	}
-	var text string
-	if item.Value != nil {
-		text = u.field(item.Value)
+	if item.attempt == nil || item.attempt.of != u.values {
+		return errors.New("sharded: call Claim in the function of Modify, with its item, on the map that NewUnique has got")
 	}
 	if item.attempt.claims == nil {
 		item.attempt.claims = map[*Unique[T]]string{}
 	}
-	item.attempt.claims[u] = text
-	if text == "" {
+	item.attempt.claims[u] = ""
+	if item.Value == nil || u.field(item.Value) == "" {
 		return nil
 	}
+	text := u.field(item.Value)
+	if err := u.claimText(ctx, item, text); err != nil {
+		return err
+	}
+	item.attempt.claims[u] = text
+	return nil
+}
+
+func (u *Unique[T]) claimText(ctx context.Context, item *Item[T], text string) error {
 	if item.attempt.condition == 0 {
 		if err := u.reserve(ctx, item, text); err != nil {
 			return err
@@ -97,7 +103,7 @@ func (u *Unique[T]) Claim(ctx context.Context, item *Item[T]) error {
 }
 
 // letFinish makes a key wait for the write of the one that has the claim, or rivals would overrule each other without end. It waits for
-// as long as it has lost in conflicts, so the waits double until they outlast an attempt. A newer claim gets a wait of its own.
+// as long as it has lost in conflicts, so the waits double, up to a quarter of the timeout. A newer claim gets a wait of its own.
 func (u *Unique[T]) letFinish(ctx context.Context, key string, claim *Item[wire.StringValue], lost time.Duration) error {
 	s := u.claims.s
 	for end := s.node.Now().Add(min(lost, s.config.Timeout/4)); s.node.Now().Before(end); {

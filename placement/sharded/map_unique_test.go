@@ -124,25 +124,32 @@ func TestClaimKeepsTheExpiryOfAnEmptyValue(t *testing.T) {
 
 func TestClaimRefusesAnItemFromElsewhere(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
-	item := &Item[word]{Key: "a", Value: &word{Value: "ada"}}
-	unique := c.addUnique()
-	err := c.try(func() error { return unique.Claim(c.ctx, item) })
-	if err == nil || !strings.Contains(err.Error(), "function of Modify") {
-		t.Errorf("Claim gives %v", err)
+	unique, other := c.addUnique(), c.addMap("other", 2)
+	claim := func(item *Item[word]) error {
+		item.Value = &word{Value: "ada"}
+		return unique.Claim(c.ctx, item)
 	}
+	c.in(c.client, func() {
+		for _, err := range []error{claim(&Item[word]{Key: "a"}), other.Modify(c.ctx, "a", claim)} {
+			if err == nil || !strings.Contains(err.Error(), "function of Modify") {
+				t.Errorf("Claim gives %v", err)
+			}
+		}
+	})
 }
 
-func TestModifyRefusesAFieldThatChangesAfterItsClaim(t *testing.T) {
+func TestModifyRefusesATextThatClaimHasNotGranted(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	unique := c.addUnique()
-	for _, claimed := range []*word{{Value: "Ada"}, {}, nil} {
+	c.check(c.try(func() error { return c.setUnique(unique, "owner", "ada", func() {}) }))
+	for _, claimed := range []*word{{Value: "Ada"}, {Value: "ada"}, {}, nil} {
 		err := c.modify("a", func(item *Item[word]) error {
 			item.Value = claimed
-			err := unique.Claim(c.ctx, item)
+			_ = unique.Claim(c.ctx, item) // the mistake of a program
 			item.Value = &word{Value: "ada"}
-			return err
+			return nil
 		})
-		if err == nil || !strings.Contains(err.Error(), "changed after Claim") {
+		if err == nil || !strings.Contains(err.Error(), "unclaimed text") {
 			t.Errorf("after a claim of %v, the write gives %v", claimed, err)
 		}
 		c.want("a", absent)
