@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270110133046-e6265bcb152f
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110135430-0167dc77bed1
 )
 
 require (

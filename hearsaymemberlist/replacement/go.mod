@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270110133046-e6265bcb152f
+	github.com/hearsay-gossip/hearsay v0.0.0-20270110135430-0167dc77bed1
 	hearsay.invalid/memberlist v0.5.4
 )
 
