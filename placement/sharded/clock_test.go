@@ -57,7 +57,7 @@ func (c *mapCluster) wantTimed(prefix, value string) {
 }
 
 func TestRollingRestartWithOneWrongClock(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := deployThreeClocks(t, batched)
@@ -117,7 +117,7 @@ func TestClockOfAHolderStepsAndStepsBack(t *testing.T) {
 
 // Only two of three members run, and one of them has just started with a wrong clock.
 func TestTiedClocks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
 		c := deployThreeClocks(t, plain)

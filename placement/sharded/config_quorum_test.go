@@ -14,7 +14,7 @@ import (
 
 // The cluster checks after each event that no shard has two holders.
 func TestServiceUsesTheQuorumOfItsNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 5, configure: func(c *Config) { c.Placement.Quorum = nil }}, plain)
 	d.Split(d.hosts[:2])

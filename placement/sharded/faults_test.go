@@ -103,7 +103,7 @@ func (f *faults) acceptLosses() {
 }
 
 func TestFaultsLoseOnlyCrashedData(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forCopies(t, 1, overlappingFaults)
 }
@@ -132,7 +132,7 @@ func overlappingFaults(t *testing.T, seed uint64, copies int) {
 }
 
 func TestSingleFaultsLoseNothingWithTwoCopies(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	sim.Seeds(t, 1, singleFaults)
 }

@@ -121,7 +121,7 @@ func startCartsHTTP(node hearsay.AnyNode) (http.Handler, error) {
 func auth(next http.Handler) http.Handler { return http.MaxBytesHandler(next, 1<<10) }
 
 func TestCartsSurviveRestartsAndAPartition(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		shop := startShop(t, 3, seed)

@@ -74,7 +74,7 @@ func TestRetriedCreateClaimsNoEqualValueOfAnother(t *testing.T) {
 
 // Three writers create the same keys at once, while one member after another crashes or is cut off.
 func TestOneOfManyCreatesAKeyUnderFaults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := deployMap(t, 5, batched)
 	var outcomes []map[string]error // for each key, by the value; nil means "created"

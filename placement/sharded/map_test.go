@@ -177,7 +177,7 @@ func TestMapUpdateSurvivesAPanicAndKeepsUnknownFields(t *testing.T) {
 }
 
 func TestMapUpdatesAreAtomicAndNoneFailsInARollingRestart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := deployMap(t, 3, batched)
 	counts, running, isOver := make([]int, 4), 8, false

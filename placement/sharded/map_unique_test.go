@@ -173,7 +173,7 @@ func TestSlowAdditionsOfOneKeyLetTheFirstWin(t *testing.T) {
 
 // Writers compete for few keys and texts, stall at random, and delete what they have written.
 func TestRivalsNeverShareAText(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := deployMap(t, 3, inMemory)
 	unique, keys := c.addUnique(), numberedKeys(4)
@@ -267,7 +267,7 @@ func TestUniqueFindsOnlyTheKeyThatHasTheText(t *testing.T) {
 
 // Each rival can stop the write of the one before it, so they must get out of each other's way, however long an attempt takes.
 func TestRivalsForATextFindOneWinner(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, race := range []struct {
 		rivals        int

@@ -15,7 +15,7 @@ const quickly = 5 * time.Second
 
 // The leaseholder goes on without the follower, which can relay reads to it, but no writes.
 func TestMissingLinkStopsNoRead(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		c := simulate(t, setup{seed: seed, nodes: 4, copies: 2, shards: 1})

@@ -37,7 +37,7 @@ func (c damagedMap) replaceDisk(n *sim.Node) *simDisk {
 }
 
 func TestLostValueDoesNotPinItsShard(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	onDamagedMaps(t, 4, func(c damagedMap) {
 		overwritten, deleted, expiring, sound := c.keys[0], c.keys[1], c.keys[2], c.keys[3]

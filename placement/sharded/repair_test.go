@@ -109,7 +109,7 @@ func TestRepairDoesNotWaitForAMemberThatHangs(t *testing.T) {
 }
 
 func TestThousandsOfValuesAreRepaired(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	onDamagedMaps(t, 2000, func(c damagedMap) {
 		for i, key := range c.keys {

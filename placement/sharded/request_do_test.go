@@ -40,7 +40,7 @@ type countedRun struct {
 // Each member tries to count a run of each job once a second, as a scheduler would. No number may be confirmed twice, the fencing
 // token may not fall, and the runs must go on after the fault.
 func TestDoConfirmsNoNumberTwice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const members, jobs, maxGap = 4, 10, 8 * time.Second
 	for name, fault := range map[string]func(*sim.Node){

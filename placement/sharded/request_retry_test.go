@@ -107,7 +107,7 @@ func TestWrongClockForgetsNoRequest(t *testing.T) {
 
 // The restarted member crashes again, or takes over shards from the one that crashes.
 func TestPutsAreRetriedWhenACrashFollowsARestart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const hosts = 3
 	for name, missesWrites := range map[string]bool{"stale": true, "equal": false} {

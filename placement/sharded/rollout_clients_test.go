@@ -59,7 +59,7 @@ func newTiersWith(t *testing.T, voters, copies int, voterDir, hostDir string) ti
 }
 
 func TestServiceInMemoryStartsAgainIfItsVotersStoppedFirst(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, voters := range []int{1, 3} {
 		for _, together := range []int{1, 3, 6} {
@@ -193,7 +193,7 @@ func TestEmptyShardsAndLargeOnesMoveWhileTheVotersAreStopped(t *testing.T) {
 
 // The voters return at any moment of the stop of two hosts, while the third one writes.
 func TestReturnOfTheVotersDuringAnEvacuationLosesNothing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))

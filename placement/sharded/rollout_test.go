@@ -151,7 +151,7 @@ func (r *rollout) replaceWith(id string) *sim.Node {
 }
 
 func TestStopWaitsForMembersThatHaveOnlyJoined(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, kind := range []storeKind{inMemory, batched} {
 		for _, delay := range []time.Duration{0, 12 * time.Second} {

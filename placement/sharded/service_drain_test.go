@@ -98,7 +98,7 @@ func TestLastMemberSaysThatItsDataEnds(t *testing.T) {
 }
 
 func TestNoRequestFailsInRollingRestarts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forCopies(t, 1, restarts(4))
 }

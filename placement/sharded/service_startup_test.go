@@ -88,7 +88,7 @@ func (c *newMembers) timeOfWrites() time.Duration {
 }
 
 func TestMapsServeOnceAllNewMembersAreReady(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const near, far = 20 * time.Millisecond, 150 * time.Millisecond
 	const afterTheJoin = 15 * time.Second

@@ -23,7 +23,7 @@ func (c *cluster) entries() (count int) {
 }
 
 func TestDeletedKeysStayDeletedWhileAMemberIsAway(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forCopies(t, 1, func(t *testing.T, seed uint64, copies int) {
 		const keys = 600

@@ -40,7 +40,7 @@ func (c *cluster) stop(n *sim.Node) (err error) {
 }
 
 func TestRollingRestartLosesNothing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forCopies(t, 1, rollingRestart)
 }
@@ -70,7 +70,7 @@ func rollingRestart(t *testing.T, seed uint64, copies int) {
 }
 
 func TestCrashLosesNothingWithTwoCopies(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	sim.Seeds(t, 1, crashes)
 }

@@ -116,7 +116,7 @@ func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 }
 
 func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const ofAnotherQuorum = "belongs to the quorum"
 	for problem, foreign := range map[string]*simDisk{

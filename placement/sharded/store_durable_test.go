@@ -48,7 +48,7 @@ func (all disks) wrap(n *sim.Node, data store) Store {
 }
 
 func TestDurableStoreSurvivesARestartOfAll(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forCopies(t, 2, func(t *testing.T, seed uint64, copies int) {
 		const keys = 100

@@ -26,7 +26,7 @@ func (r *rollout) backUp(n *sim.Node) (restore func()) {
 
 // The stale member crashes when the copy is made, so it cannot remind the restored one.
 func TestUnnoticedRestoreOverwritesNoBetterReplica(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, kind := range []storeKind{plain, batched} {
 		for first := range 3 { // each member has other shards, and one leads the quorum

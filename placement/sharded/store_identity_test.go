@@ -124,7 +124,7 @@ func inMemoryAndOnDisk(t *testing.T, test func(*testing.T, *mixedSite)) {
 }
 
 func TestTwoGroupsKeepTheirDataAndTheRemedyKeepsTheOlder(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	inMemoryAndOnDisk(t, func(t *testing.T, s *mixedSite) {
 		s.write(s.hosts[0], "old")

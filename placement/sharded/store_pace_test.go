@@ -51,7 +51,7 @@ func (d *deployment) countStandbys(n *sim.Node) *int {
 }
 
 func TestSlowDiskIsNamedAndLeavesUntilItIsQuick(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, delay := range []time.Duration{slowSync, 3 * time.Second} {
 		c := deployMap(t, 3, batched)
@@ -78,7 +78,7 @@ func TestSlowDiskIsNamedAndLeavesUntilItIsQuick(t *testing.T) {
 }
 
 func TestDiskThatIsSlowOnlyUnderLoadDoesNotFlap(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := deployMap(t, 3, batched)
 	slow := c.hosts[2]
@@ -97,7 +97,7 @@ func TestDiskThatIsSlowOnlyUnderLoadDoesNotFlap(t *testing.T) {
 }
 
 func TestEquallySlowDisksKeepServing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, slowCount := range []int{2, 3} {
 		c := deployMap(t, 3, batched)

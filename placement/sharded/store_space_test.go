@@ -130,7 +130,7 @@ func (d *deployment) expectNoFindings() {
 }
 
 func TestFullMapRefusesOnlyGrowthAndResumes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, atOnce := range []int{1, 300} {
 		c := deployMapOnVolumes(t, smallVolume, smallVolume, smallVolume)
@@ -184,7 +184,7 @@ func TestFindingPrecedesTheRefusalAndOtherFilesCount(t *testing.T) {
 }
 
 func TestSmallVolumeDoesNotStopTheOthersAndReturns(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, members := range []int{3, 5} {
 		c := deployMapOnVolumes(t, append([]int64{smallVolume}, slices.Repeat([]int64{largeVolume}, members-1)...)...)
@@ -207,7 +207,7 @@ func TestSmallVolumeDoesNotStopTheOthersAndReturns(t *testing.T) {
 
 // After a start of all, the small member gets the leases of shards whose data it lacks. If the others are full too, it cannot leave.
 func TestStaleLeaseholderLeavesSpaceAndYieldsItsShards(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, others := range []int64{largeVolume, 4 * smallVolume} {
 		c := deployMapOnVolumes(t, smallVolume, others, others)

@@ -32,7 +32,7 @@ func TestTwoOfThreeServeAfterAPowerCut(t *testing.T) {
 }
 
 func TestRollingRestartMovesNoValues(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, nodes := range []int{3, 6} {
 		onDisks(t, nodes, func(d *deployment) {

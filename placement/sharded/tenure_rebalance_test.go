@@ -48,7 +48,7 @@ func TestShortCrashMovesNoValues(t *testing.T) {
 }
 
 func TestTwoReplicasRemainWhileACrashedMemberIsAwaited(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for name, lose := range map[string]func(*deployment, *sim.Node){
 		"drain": (*deployment).stop,

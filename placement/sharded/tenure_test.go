@@ -237,7 +237,7 @@ func TestLeaseholderInMemoryConfirmsNothingAloneWhileItsFollowersRun(t *testing.
 }
 
 func TestWaitForMissingDataEndsWithTheDataOrTheCommand(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	forLosses(t, nil, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {
 		c.run(10 * time.Minute)
@@ -291,7 +291,7 @@ func TestStaleCopyIsNotTakenForComplete(t *testing.T) {
 
 // Single faults with enough copies, and faults after which no other member has held the shard, raise no alarm.
 func TestNoAlarmWithoutALoss(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		c := simulate(t, setup{seed: seed, nodes: 4, copies: 2, link: wideLink})

@@ -68,7 +68,7 @@ func (d *deployment) startWithoutService(n *sim.Node, stage inside.Stage) (open 
 }
 
 func TestRecentBackupsWaitForARunningReplica(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	losses := map[string]func(*deployment){
 		"two backups": func(d *deployment) { d.rollBack(d.hosts[:2]...) },
@@ -128,7 +128,7 @@ func TestReplicaThatRespondsAfterTheFirstOfferIsMerged(t *testing.T) {
 }
 
 func TestBackupOfAnyAgeRevivesNoKey(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, age := range []time.Duration{0, 5 * time.Minute} {
 		onDisks(t, 3, func(d *deployment) {

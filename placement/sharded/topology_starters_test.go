@@ -103,7 +103,7 @@ func TestNewServiceBeginsAmongMembersThatComeAndGo(t *testing.T) {
 }
 
 func TestRestartOfTheSeedsLosesNoWrite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, test := range []struct {
 		nodes, seeds int
